@@ -19,6 +19,7 @@ import type { NamedWatchers } from "./watchers";
  * quorum. Times are milliseconds since 1970.
  */
 export interface Overview {
+  /** When the gateway built this overview. */
   readonly time: number;
   /** The name of the cluster. */
   readonly cluster: string;
@@ -61,7 +62,7 @@ export type BasicOverview = Omit<Overview, "cluster" | "serviceCounts"> &
  * different clusters can have the same id.
  */
 export interface LineageFacts {
-  /** A nonce that distinguishes this cluster from others with the same cluster id. */
+  /** A nonce that is part of this cluster's identity. It distinguishes clusters that have the same cluster id. */
   readonly mark?: number | undefined;
   /**
    * The cluster from which this cluster was restored or recovered. `clusterId` is in hexadecimal, and
@@ -81,6 +82,7 @@ export interface LineageFacts {
 
 /** The part of an overview that only administrators get. */
 export interface OverviewDetails {
+  /** The recent requests of clients. */
   readonly activity: Activity;
   readonly gateways: readonly GatewayFacts[];
   /**
@@ -88,23 +90,17 @@ export interface OverviewDetails {
    * counts don't include them.
    */
   readonly natsWatchers: readonly NamedWatchers[];
-  /**
-   * The names of outdated fan-out processes, which clients can't select individually. Only gateways of
-   * version 0.4.0 send this field.
-   */
+  /** The names of fan-out processes that run an older release. A client can't address one of those fan-outs by its name. Only gateways of version 0.4.0 send this field. */
   readonly earlierFanouts?: readonly string[] | undefined;
   /** Gateways, fan-outs, brokers and backup agents. */
   readonly services: readonly ServiceOverview[];
   /** The credentials of members and services that have an expiry. */
   readonly credentials: readonly OwnedCredential[];
-  /** The prefix or key that has got most of the written bytes lately, if there is one. */
+  /** The key prefix or single key that has received most of the recently written bytes, if there is one. */
   readonly growingPrefix?: string | undefined;
   /** Missing if no backup agent runs. */
   readonly backups?: BackupFacts | undefined;
-  /**
-   * The newest backup and verification that any agent has reported, including agents that have exited within
-   * the last day.
-   */
+  /** The newest backup and the newest backup verification that any backup agent has reported. Agents that have exited within the last day count too. */
   readonly reportedBackups?: BackupRecency | undefined;
   /** The broker to which the gateway was last connected. Set only with `isWithoutBroker`. */
   readonly lostBroker?: BrokerFacts | undefined;
@@ -143,10 +139,7 @@ export interface MemberOverview {
   readonly absence?: Absence | undefined;
   /** The member's own status. Missing if the member doesn't respond. */
   readonly state?: MemberState | undefined;
-  /**
-   * Since when the member has been unresponsive to the leader or, if that is unknown, to this gateway. The
-   * member may have been down for longer. Set only if `state` is missing.
-   */
+  /** The time since which the member has not responded to the leader. If that time is unknown, the time since which it has not responded to this gateway. The member may have been down for longer. Set only if `state` is missing. */
   readonly silentSince?: number | undefined;
 }
 
@@ -156,6 +149,7 @@ export interface MemberOverview {
 export interface Lag {
   /** The age of the oldest write that is not yet on the standby's disk. */
   readonly seconds: number;
+  /** The number of revisions that the standby lacks. */
   readonly revisions: number;
 }
 
@@ -204,6 +198,7 @@ export interface MachineFacts {
   readonly process: ProcessFacts;
   /** When the member responded, by its own clock. */
   readonly time: number;
+  /** The memory that the member's process uses. */
   readonly memoryBytes: number;
   /** The member's memory limit and usage. Missing if the process has no memory limit. */
   readonly memory?: MemoryFacts | undefined;
@@ -223,7 +218,7 @@ export interface MachineFacts {
   readonly unreached: readonly string[];
   /** The round-trip time to each responding member, by its id in hexadecimal. */
   readonly roundTripsMs: Readonly<Record<string, number>>;
-  /** The former peer URLs that this member or others have moved away from. */
+  /** Peer URLs that are no longer in use, because this member or another member has moved to a new address. */
   readonly vacated?: readonly string[] | undefined;
   /**
    * The last entry of the member's log. `quorate recover` compares these entries to pick the most up-to-date
@@ -242,10 +237,7 @@ export interface MachineFacts {
   readonly restoredRevision?: number | undefined;
   /** The hexadecimal ids of the members that have not yet joined the restored cluster. */
   readonly awaitedMembers?: readonly string[] | undefined;
-  /**
-   * The old data that this member has quarantined (moved aside), and that contains writes which the cluster
-   * lacks.
-   */
+  /** Describes old data that this member has quarantined (moved to a separate directory). Only data with writes that the cluster lacks are listed. */
   readonly keptWrites?: readonly KeptWrites[] | undefined;
   /**
    * The number of voters that the cluster had before its recovery. Set only while the cluster has fewer
@@ -297,7 +289,7 @@ export interface SpaceFacts {
    * has compacted in the last hour, and "off" otherwise.
    */
   readonly compaction: "off" | "clients" | "periodic" | "revision" | "space";
-  /** The size of the store without the history that the compaction mode "space" may remove. */
+  /** The bytes that compaction in the mode "space" has to keep: the store's size minus the removable history. */
   readonly keptBytes: number;
   /** The time until the store is full at its recent growth rate. Missing if the store isn't growing. */
   readonly secondsLeft?: number | undefined;
@@ -316,9 +308,11 @@ export const HEALING_SETTING = "option --auto-heal";
 /** The status that a gateway reports about itself. */
 export interface GatewayFacts {
   readonly name: string;
+  /** The number of watchers that the gateway serves. */
   readonly watchers: number;
   /** Revisions by which the slowest watch client is behind. */
   readonly watchLag: number;
+  /** The gateway's TLS certificates, each with the command-line flag that names its file. */
   readonly certificates: readonly {
     readonly flag: string;
     readonly path: string;
@@ -330,17 +324,14 @@ export interface GatewayFacts {
    * if the member runs no broker.
    */
   readonly ownBrokerUrls?: readonly string[] | undefined;
-  /**
-   * A sample of the applications that reach a gateway through the NATS queue group, because their client
-   * library can't select a specific gateway.
-   */
+  /** Some of the applications whose client library can't address a specific gateway. Their requests go to the NATS queue group of all gateways instead. */
   readonly queueGroupClients: readonly string[];
 }
 
 /** The security-relevant settings of a gateway's process. */
 export interface GatewaySecurity {
   readonly openAddresses: readonly OpenAddressFacts[];
-  /** The settings that make one address less secure than the others, even with authentication enabled. */
+  /** The settings that make one listen address less secure than the gateway's other addresses. Enabling authentication doesn't remove these weaknesses. */
   readonly weaknesses: readonly { readonly url: string; readonly text: string; readonly remedy: string }[];
   readonly hasAuditLog: boolean;
   readonly nodeVersion: string;
@@ -351,12 +342,15 @@ export interface GatewaySecurity {
 /** A listen address that requires neither a client certificate nor a secret. */
 export interface OpenAddressFacts {
   readonly url: string;
+  /** What the address serves: clients, other members, or metrics. */
   readonly isFor: "clients" | "members" | "metrics";
 }
 
 /** The status of the backups, as the active backup agent reports it. */
 export interface BackupFacts {
+  /** Where the backups are stored: an S3 address or a directory. */
   readonly target: string;
+  /** True if a backup is overdue. */
   readonly late: boolean;
   readonly continuous: boolean;
   /**
@@ -364,6 +358,7 @@ export interface BackupFacts {
    * Missing until a member has responded to the backup agent.
    */
   readonly lagMs?: number | undefined;
+  /** The newest backup. */
   readonly last?:
     | {
         readonly id?: string;
@@ -374,15 +369,9 @@ export interface BackupFacts {
       }
     | undefined;
   readonly lastFailure?: { readonly reason: string } | undefined;
-  /**
-   * Why the backup agent can't confirm that a restore would contain the cluster's writes. Missing if the
-   * backups are confirmed.
-   */
+  /** Why the backup agent can't confirm that the backups contain the cluster's writes. Missing if the agent has confirmed that. */
   readonly unconfirmed?: string | undefined;
-  /**
-   * An explanation, set if the existing backups have vanished from the backup target. The agent then makes no
-   * new backups.
-   */
+  /** A message that says that the backups have vanished from the backup target. While it is set, the agent makes no new backups. */
   readonly loss?: string | undefined;
   /** The last verification since the agent's start, with its time in milliseconds since 1970. */
   readonly lastVerification?: { readonly at: number; readonly hasPassed: boolean } | undefined;
@@ -404,11 +393,7 @@ export interface BackupRecency {
   readonly lastVerification?: BackupFacts["lastVerification"];
 }
 
-/**
- * The status reports that processes exchange to build a cluster overview, by kind of report. Processes of
- * different releases read these reports, so fields may only be added. Any other change needs a new kind of
- * report.
- */
+/** Maps each kind of status report to its content. Processes exchange these reports to build a cluster overview. The reader of a report may run another release, so fields may only be added. Any other change needs a new kind of report. */
 export interface StatusReports {
   readonly machine: MachineFacts &
     Pick<OverviewDetails, "growingPrefix"> & {
@@ -438,18 +423,13 @@ export interface StatusReports {
     };
   readonly fanout: WithProcess & {
     readonly name: string;
+    /** The number of open watch streams. */
     readonly streams: number;
     readonly natsWatchers: readonly NamedWatchers[];
-    /**
-     * Exists only for gateways of version 0.4.0, which would report this fan-out as outdated without the
-     * field.
-     */
+    /** Says that clients can address this fan-out by its name. Only gateways of version 0.4.0 read this field. Without the field, they would report this fan-out as outdated. */
     readonly canBeChosen: true;
   };
-  /**
-   * A small heartbeat that each service that runs as a separate process sends to all members. The members
-   * retain the last heartbeat long after the service has exited.
-   */
+  /** A small heartbeat from a service that runs as a separate process. The service sends it to all members. They keep the last heartbeat long after the service has exited. */
   readonly presence: {
     readonly kind: Exclude<ServiceOverview["kind"], "broker">;
     readonly name: string;
@@ -470,6 +450,7 @@ interface WithProcess {
   readonly process: ProcessFacts;
 }
 
+/** Identifies a running backup agent. */
 interface AgentStatus {
   readonly name: string;
   readonly startedAt: number;

@@ -40,12 +40,14 @@ import { summarizeWitness, witnessProblem } from "./witness";
 /**
  * The median fsync latency above which a disk counts as slow. A good disk nearly always syncs within 10 ms.
  */
-const SYNC_MS_MAX = 25;
+const SLOW_FSYNC_MS = 25;
+/** A disk gets a warning if less than this fraction of it is free. */
 const FREE_DISK_RATIO_MIN = 0.1;
 /** A disk with this much free space gets no warning, even if that is only a small fraction of the disk. */
 const SUFFICIENT_FREE_BYTES = 16 * 2 ** 30;
 /** A certificate that expires within this many days gets a warning. */
 export const CERTIFICATE_DAYS_MIN = 30;
+/** A gateway gets a warning if one of its watch clients lags by more revisions than this. */
 const WATCH_LAG_REVISIONS_MAX = 10_000;
 /**
  * The clock skew between members above which a warning is shown. The threshold includes a margin, because the
@@ -61,29 +63,29 @@ export interface HealthSummary {
 /** Says whether the cluster works, and how many more failures it survives. */
 export function summarizeHealth(overview: Overview): HealthSummary {
   const { members, alarms, watchFault } = overview;
-  const { voters, up: votersUp, margin: quorumMargin } = assessQuorum(members);
-  const countText = `${votersUp} of ${voters} voting members ${votersUp === 1 ? "is" : "are"} up.`;
+  const { voters, up: votersUp, margin: tolerableVoterFailures } = assessQuorum(members);
+  const votersUpText = `${votersUp} of ${voters} voting members ${votersUp === 1 ? "is" : "are"} up.`;
   if (overview.isWithoutBroker === true && !getRemedyContext(overview).hasLeader)
     return { state: "error", text: "This gateway has no broker, so it can't reach the members." };
   if (voters === 0) return { state: "error", text: "No member answers." };
-  if (quorumMargin < 0 && isMajority(votersUp, voters))
-    return { state: "error", text: `${countText} No majority of them can reach each other, so writes wait.` };
-  if (quorumMargin < 0)
+  if (tolerableVoterFailures < 0 && isMajority(votersUp, voters))
+    return { state: "error", text: `${votersUpText} No majority of them can reach each other, so writes wait.` };
+  if (tolerableVoterFailures < 0)
     return {
       state: "error",
-      text: `As this gateway sees it, ${countText} Writes need a majority: start ${-quorumMargin} more.`,
+      text: `As this gateway sees it, ${votersUpText} Writes need a majority: start ${-tolerableVoterFailures} more.`,
     };
   if (otherClusterProblems(members)[0]?.state === "error")
-    return { state: "error", text: `${countText} Another cluster runs beside this one.` };
+    return { state: "error", text: `${votersUpText} Another cluster runs beside this one.` };
   if (members.every(({ role }) => role !== "leader"))
-    return { state: "error", text: `${countText} This gateway sees no leader, so its writes wait.` };
+    return { state: "error", text: `${votersUpText} This gateway sees no leader, so its writes wait.` };
   if (alarms.some(({ type }) => type === "NOSPACE"))
-    return { state: "error", text: `${countText} The quota is used up, so puts are refused.` };
-  if (watchFault !== undefined) return { state: "error", text: `${countText} Watches get no events.` };
+    return { state: "error", text: `${votersUpText} The quota is used up, so puts are refused.` };
+  if (watchFault !== undefined) return { state: "error", text: `${votersUpText} Watches get no events.` };
   if (missingVotersProblem(members) !== undefined)
-    return { state: "error", text: `${countText} It had more before its recovery.` };
+    return { state: "error", text: `${votersUpText} It had more before its recovery.` };
   const { state, text } = assessFaultTolerance(overview);
-  return { state, text: `${countText} ${text.charAt(0).toUpperCase()}${text.slice(1)}.` };
+  return { state, text: `${votersUpText} ${text.charAt(0).toUpperCase()}${text.slice(1)}.` };
 }
 
 /**
@@ -100,22 +102,20 @@ export function findProblems(overview: BasicOverview, context = getRemedyContext
   // Without a broker all members seem unresponsive, so the advice to start them or to recover would be wrong.
   if (brokerProblem?.state === "error")
     return [brokerProblem, ...machineProblems({ ...overview, watchFault: undefined })];
-  const blockingVoterProblem = context.hasLeader ? undefined : blockedQuorumProblem(overview);
+  const quorumBlockedProblem = context.hasLeader ? undefined : blockedQuorumProblem(overview);
   // If no member answers, the gateway knows nothing about their leader.
   const isLeaderless = !context.hasLeader && members.some(({ state }) => state !== undefined);
   const witnessIssue = witnessProblem(members);
-  // If the other half of the voters has claimed the witness, that is why there is no leader. So this problem
-  // comes first.
+  // A witness error can explain why there is no leader, for example if the unreachable half of the voters has claimed the witness. So a witness error is listed before the "no leader" problem.
   const witnessError = witnessIssue?.state === "error" ? witnessIssue : undefined;
-  // Collects the members that were restored from a different backup point. They get no warning of their own,
-  // because the "two clusters" problem already has the advice for them.
+  // The members that were restored from another backup point than the rest. They get no warning of their own, because the split-brain problem already has the advice for them.
   const membersRestoredToOtherPoint = members
     .flatMap(({ state }) => state?.machine?.otherCluster?.restorePoints?.slice(1) ?? [])
     .flatMap((side) => side.members);
   return [
     brokerProblem,
     witnessError,
-    blockingVoterProblem ??
+    quorumBlockedProblem ??
       (isLeaderless && !isSplitBrain(otherClusterProblems(members)[0])
         ? noLeaderProblem(members)
         : undefined),
@@ -123,7 +123,7 @@ export function findProblems(overview: BasicOverview, context = getRemedyContext
     healing === undefined ? undefined : healingProblem(healing),
     ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId, context)),
     ...members
-      .filter(({ isUnstarted }) => !(blockingVoterProblem && isUnstarted))
+      .filter(({ isUnstarted }) => !(quorumBlockedProblem && isUnstarted))
       .filter(({ name, state }) => state !== undefined || !membersRestoredToOtherPoint.includes(name))
       .map((member) => memberProblem(member, context, overview.time)),
     // Unresponsive standby sites are reported only if there is a leader. Without a leader, this gateway
@@ -219,9 +219,9 @@ export function machineProblems({ members, details, time, watchFault }: BasicOve
   ];
 }
 
-function memberProblem(member: MemberOverview, context: RemedyContext, time: number): Problem | undefined {
+function memberProblem(member: MemberOverview, context: RemedyContext, nowMs: number): Problem | undefined {
   const { name, state } = member;
-  if (state === undefined) return unresponsiveMemberProblem(member, context, time);
+  if (state === undefined) return unresponsiveMemberProblem(member, context, nowMs);
   // This is only a warning: one faulty member stops no writes by itself. `assessQuorum` judges the quorum.
   if (state.fault !== undefined)
     return { subject: name, state: "warning", text: state.fault, remedy: "See the log of this member." };
@@ -236,10 +236,7 @@ function otherClusterProblems(members: readonly MemberOverview[]): Problem[] {
     .slice(0, 1);
 }
 
-/**
- * Returns at most one warning about the storage quota, because all members store the same keys. The warning
- * preferably comes from a member that reports a growth forecast, and among such members from the leader.
- */
+/** Returns at most one warning about the storage quota, because all members store the same keys. Members that report their machine status are preferred as its source, because that status has the growth forecast. Among those members, the leader is preferred. */
 function spaceProblems(members: readonly MemberOverview[], growingPrefix: string | undefined): Problem[] {
   const preferenceScore = ({ role, state }: MemberOverview): number =>
     (state?.machine ? 2 : 0) + Number(role === "leader");
@@ -254,7 +251,7 @@ function spaceProblems(members: readonly MemberOverview[], growingPrefix: string
 function diskProblems({ name, state }: MemberOverview): Problem[] {
   const { syncMs = 0, disk } = state?.machine ?? {};
   const problems: Problem[] = [];
-  if (syncMs > SYNC_MS_MAX)
+  if (syncMs > SLOW_FSYNC_MS)
     problems.push({
       subject: name,
       state: "warning",
@@ -278,16 +275,16 @@ function memoryProblems({ name, state }: MemberOverview): Problem[] {
   const memory = state?.machine?.memory;
   if (memory === undefined) return [];
   const { limitBytes, availableBytes, wasShort: wasNearLimit } = memory;
-  const warning = (text: string, remedy: string): Problem[] => [
+  const warningList = (text: string, remedy: string): Problem[] => [
     { subject: name, state: "warning", text, remedy },
   ];
   if (availableBytes !== undefined)
-    return warning(
+    return warningList(
       `it has only ${sizeText(availableBytes)} of memory, so a high load may get it killed`,
       `Give its container or machine at least ${sizeText(limitBytes)}.`,
     );
   if (!wasNearLimit) return [];
-  return warning(
+  return warningList(
     `it was short of memory in the last minute, and takes ${memoryText(memory)}`,
     "It delays or refuses large requests then. Raise --memory-limit, or the limit of its container.",
   );
@@ -296,23 +293,22 @@ function memoryProblems({ name, state }: MemberOverview): Problem[] {
 /** Says how much memory a member takes, and for what. */
 export function memoryText({ limitBytes, uses }: MemoryFacts): string {
   const nonZeroUses = Object.entries(uses).filter(([, bytes]) => bytes > 0);
-  const total = nonZeroUses.reduce((sum, [, bytes]) => sum + bytes, 0);
+  const totalBytes = nonZeroUses.reduce((sum, [, bytes]) => sum + bytes, 0);
   const usesText = nonZeroUses.map(([use, bytes]) => `${use} ${sizeText(bytes)}`).join(", ");
-  return `${sizeText(total)} of ${sizeText(limitBytes)} (${usesText})`;
+  return `${sizeText(totalBytes)} of ${sizeText(limitBytes)} (${usesText})`;
 }
 
 function gatewayProblems(
   { name, certificates, watchLag }: GatewayFacts,
   credentials: readonly OwnedCredential[],
-  time: number,
+  nowMs: number,
 ): Problem[] {
   const problems: Problem[] = [];
   for (const { flag, path, expiresAt } of certificates) {
-    // Skips a certificate that the process also uses to log in to the brokers. `credentialProblem` reports
-    // such a certificate, with a threshold that depends on its lifetime.
+    // Skips a certificate if the process also logs in to the brokers with it. `credentialProblem` warns about such a certificate instead, at a time that depends on the certificate's lifetime.
     if (credentials.some(({ source, owner }) => source === flag && [name, `gateway ${name}`].includes(owner)))
       continue;
-    const secondsUntilExpiry = (expiresAt - time) / 1000;
+    const secondsUntilExpiry = (expiresAt - nowMs) / 1000;
     if (secondsUntilExpiry >= CERTIFICATE_DAYS_MIN * 86_400) continue;
     problems.push({
       subject: name,
@@ -332,36 +328,36 @@ function gatewayProblems(
 }
 
 function settingProblems(members: readonly MemberOverview[]): Problem[] {
-  const machines = members.flatMap(({ name, state }) => (state?.machine ? [{ name, ...state.machine }] : []));
-  return Object.keys(machines[0]?.settings ?? {})
-    .filter((setting) => new Set(machines.flatMap(({ settings }) => settings[setting] ?? [])).size > 1)
+  const machineStatuses = members.flatMap(({ name, state }) => (state?.machine ? [{ name, ...state.machine }] : []));
+  return Object.keys(machineStatuses[0]?.settings ?? {})
+    .filter((setting) => new Set(machineStatuses.flatMap(({ settings }) => settings[setting] ?? [])).size > 1)
     .map((setting) => ({
       subject: "settings",
       state: "warning",
-      text: `the ${setting} differs: ${machines.map(({ name, settings }) => `${name} has ${settings[setting]}`).join(", ")}`,
+      text: `the ${setting} differs: ${machineStatuses.map(({ name, settings }) => `${name} has ${settings[setting]}`).join(", ")}`,
       remedy: "Give all members the same value, or the cluster behaves differently under each leader.",
     }));
 }
 
 function clockProblems(members: readonly MemberOverview[]): Problem[] {
-  const clocks = members
+  const clockReadings = members
     .flatMap(({ name, state }) =>
       state?.machine?.time === undefined ? [] : { name, time: state.machine.time },
     )
     .sort((a, b) => a.time - b.time);
-  const slowestClock = clocks[0];
-  const fastestClock = clocks.at(-1);
+  const earliestReading = clockReadings[0];
+  const latestReading = clockReadings.at(-1);
   if (
-    slowestClock === undefined ||
-    fastestClock === undefined ||
-    fastestClock.time - slowestClock.time <= CLOCK_SKEW_MS_MAX
+    earliestReading === undefined ||
+    latestReading === undefined ||
+    latestReading.time - earliestReading.time <= CLOCK_SKEW_MS_MAX
   )
     return [];
   return [
     {
       subject: "clocks",
       state: "warning",
-      text: `the clock of ${slowestClock.name} is ${durationText((fastestClock.time - slowestClock.time) / 1000)} behind that of ${fastestClock.name}`,
+      text: `the clock of ${earliestReading.name} is ${durationText((latestReading.time - earliestReading.time) / 1000)} behind that of ${latestReading.name}`,
       remedy:
         "Synchronise them with a time server (NTP). JSON Web Tokens, certificates and the times in logs depend on them.",
     },

@@ -2,14 +2,15 @@ import type { Problem } from "./advice";
 import { durationText, numberText, truncateText } from "./amounts";
 import type { QueueFacts } from "./queues";
 
+/** A work queue gets a warning if one of its jobs has waited longer than this for a worker. */
 const JOB_WAIT_SECONDS_MAX = 15 * 60;
-const PROBLEMS_MAX = 5;
+const LISTED_PROBLEMS_MAX = 5;
 
 export function queueProblems(queues: readonly QueueFacts[]): Problem[] {
-  const worstFirst = queues.toSorted(
+  const queuesWorstFirst = queues.toSorted(
     (a, b) => b.dead - a.dead || (b.oldestSeconds ?? 0) - (a.oldestSeconds ?? 0),
   );
-  const candidates = worstFirst.flatMap(
+  const problemsOrFalse = queuesWorstFirst.flatMap(
     ({ name, dead: deadJobCount, isPaused, oldestSeconds: oldestJobWaitSeconds = 0 }) => [
       deadJobCount > 0 && {
         text: `${truncateText(name)} has ${numberText(deadJobCount)} dead ${deadJobCount === 1 ? "job" : "jobs"}`,
@@ -25,13 +26,13 @@ export function queueProblems(queues: readonly QueueFacts[]): Problem[] {
       },
     ],
   );
-  const problems = candidates.filter((problem) => problem !== false);
-  const omittedCount = problems.length - PROBLEMS_MAX;
+  const problems = problemsOrFalse.filter((problem) => problem !== false);
+  const omittedCount = problems.length - LISTED_PROBLEMS_MAX;
   const omittedSummary = {
     text: `queues have ${omittedCount} more ${omittedCount === 1 ? "problem" : "problems"} like these`,
     remedy: "See `quorate queue list`.",
   };
-  return [...problems.slice(0, PROBLEMS_MAX), ...(omittedCount > 0 ? [omittedSummary] : [])].map(
+  return [...problems.slice(0, LISTED_PROBLEMS_MAX), ...(omittedCount > 0 ? [omittedSummary] : [])].map(
     (problem) => ({
       subject: "queue",
       state: "warning",

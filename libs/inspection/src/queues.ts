@@ -2,17 +2,14 @@
 import type { TextTable } from "./activity-rows";
 import { durationText, numberText, truncateText } from "./amounts";
 
-/**
- * The maximum number of work queues that a member reports. The member may report up to the same number of
- * additional queues if they have dead jobs.
- */
+/** The maximum number of work queues that a member normally reports. Further queues are reported only if they have dead jobs (jobs that have failed for good), again up to this number. */
 export const QUEUES_MAX = 100;
 
 export const JOB_STATES = ["waiting", "delayed", "running", "dead"] as const;
 
 /** The number of jobs in a work queue, by job state. `waiting` doesn't include delayed jobs. */
 interface QueueJobs extends Readonly<Record<(typeof JOB_STATES)[number], number>> {
-  /** The queue's name, percent-encoded like the prefix of a quota. */
+  /** The queue's name. `%` and unprintable bytes are percent-encoded. */
   readonly name: string;
   /** Set only while the queue is paused. A member of version 0.4.0 never sets this field. */
   readonly isPaused?: boolean | undefined;

@@ -29,10 +29,7 @@ export function isUp({ state, absence }: QuorumMember): boolean {
   return state !== undefined && (state.fault ?? absence) === undefined;
 }
 
-/**
- * Returns whether the network link between two members works. The link counts as broken only if both members
- * report each other as unreachable. A one-sided report means that the other member has just started.
- */
+/** Returns whether the network link between two members works. The link counts as broken only if both members report each other as unreachable. If only one member reports that, the other member has just started. */
 export function canReachEachOther(a: QuorumMember, b: QuorumMember): boolean {
   const reportsUnreachable = ({ state }: QuorumMember, { id = "" }: QuorumMember): boolean =>
     state?.machine?.unreached.includes(id) === true;
@@ -40,8 +37,7 @@ export function canReachEachOther(a: QuorumMember, b: QuorumMember): boolean {
 }
 
 /**
- * Counts the voters that are up and can reach each other, and computes the quorum's margin.
- * `assessFaultTolerance` adds the other services that clients need.
+ * Counts the voters that are up and can reach each other, and computes how many more voters may fail. Only voters are considered here: `assessFaultTolerance` also considers gateways, fan-outs and brokers.
  *
  * @param witness The state of the witness. Needed if `members` omits the members' reports about it.
  */
@@ -51,15 +47,15 @@ export function assessQuorum(
 ): QuorumStatus {
   const voters = members.filter(isShownAsVoter);
   const votersUp = voters.filter(isUp);
-  const margin = faultToleranceOverLinks(votersUp, voters.length, canReachEachOther, {
+  const tolerableFailures = faultToleranceOverLinks(votersUp, voters.length, canReachEachOther, {
     isOpen: witness?.state === "open",
     isHalfUp: witness?.half?.every((id) => votersUp.some((voter) => voter.id === id)) === true,
   });
   // A single-voter cluster gets no warning: that size is the operator's choice, and a permanent warning would
   // hide other warnings.
-  const isAtRisk = votersUp.length < voters.length || (margin === 0 && voters.length > 1);
-  const state = margin < 0 ? "error" : isAtRisk ? "warning" : "ok";
-  return { voters: voters.length, up: votersUp.length, margin, state };
+  const isAtRisk = votersUp.length < voters.length || (tolerableFailures === 0 && voters.length > 1);
+  const state = tolerableFailures < 0 ? "error" : isAtRisk ? "warning" : "ok";
+  return { voters: voters.length, up: votersUp.length, margin: tolerableFailures, state };
 }
 
 /** Returns one warning for all pairs of members that run, but can't reach each other. */

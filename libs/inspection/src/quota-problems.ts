@@ -2,8 +2,9 @@ import type { Problem } from "./advice";
 import { percentText, truncateText } from "./amounts";
 import { quotaAmountText, type QuotaGauge, type QuotaLimitName } from "./quotas";
 
+/** A quota gets a warning once more than this fraction of its limit is used. */
 const WARNING_USAGE_RATIO = 0.8;
-const PROBLEMS_MAX = 5;
+const LISTED_PROBLEMS_MAX = 5;
 
 /**
  * The remedy for each kind of quota, shown when the quota is nearly used up. Rate limits get no warning,
@@ -28,7 +29,7 @@ export function fullQuotaProblems(gauges: readonly QuotaGauge[]): Problem[] {
       ({ resource, limit, used }) =>
         resource in REMEDY_BY_QUOTA_RESOURCE && used > limit * WARNING_USAGE_RATIO,
     )
-    .slice(0, PROBLEMS_MAX)
+    .slice(0, LISTED_PROBLEMS_MAX)
     .map(({ kind, name, resource, limit, used }) => ({
       subject: "quota",
       state: "warning",

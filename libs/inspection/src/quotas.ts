@@ -15,6 +15,7 @@ export const QUOTA_LIMITS = {
 export type QuotaLimitName = keyof typeof QUOTA_LIMITS;
 export const QUOTA_LIMIT_NAMES = Object.keys(QUOTA_LIMITS) as QuotaLimitName[];
 
+/** An amount for each kind of quota limit: either the limits themselves, or the current usage. */
 type QuotaAmounts = { readonly [field in (typeof QUOTA_LIMITS)[QuotaLimitName]]?: number | undefined };
 
 /** One quota limit of a key prefix or a user, with the current usage. */
@@ -22,6 +23,7 @@ export interface QuotaGauge {
   readonly kind: "prefix" | "user";
   /** The key prefix or user name. In a prefix, `%` and unprintable bytes are percent-encoded. */
   readonly name: string;
+  /** What the quota limits, such as bytes, keys or leases. */
   readonly resource: QuotaLimitName;
   readonly limit: number;
   readonly used: number;

@@ -3,6 +3,7 @@
  * since 1970.
  */
 export interface Timeline {
+  /** When the timeline was built. */
   readonly time: number;
   /** The events, oldest first. */
   readonly events: readonly ClusterEvent[];
@@ -32,15 +33,13 @@ export type EventKind =
 
 /** An entry of the timeline. */
 export interface ClusterEvent {
-  /**
-   * The event's id, which is the same on all members. An event that aggregates repeated occurrences keeps its
-   * id while its count grows.
-   */
+  /** The event's id, which is the same on all members. One event can stand for several repeated occurrences. Its id then stays the same while its count grows. */
   readonly id: string;
+  /** When the event happened. For repeated occurrences, the time of the first one. */
   readonly time: number;
   readonly kind: EventKind;
   readonly level: "info" | "warning";
-  /** A human-readable sentence, including names and the count. */
+  /** A human-readable sentence that describes the event. It includes names and the number of occurrences. */
   readonly text: string;
   /** The id of the member that the event is about, in hexadecimal. */
   readonly memberId?: string | undefined;
@@ -49,6 +48,7 @@ export interface ClusterEvent {
    * occurrences.
    */
   readonly count?: number | undefined;
+  /** The time of the last occurrence. Set together with `count`. */
   readonly until?: number | undefined;
 }
 
@@ -79,18 +79,19 @@ export function downSince(events: readonly ClusterEvent[], memberId: string): nu
 }
 
 /** Formats a time in ISO 8601, in UTC and to the second. */
-export function formatUtcSecond(time: number): string {
-  return new Date(time).toISOString().replace(/\.\d+Z$/, "Z");
+export function formatUtcSecond(epochMs: number): string {
+  return new Date(epochMs).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
 /** Formats the midpoint of a revision's time interval, with its uncertainty: "2026-01-31T12:00:00Z ±1 s". */
 export function revisionTimeText({ earliest, latest }: Pick<RevisionTime, "earliest" | "latest">): string {
   const midpoint = Math.round((earliest + latest) / 2000) * 1000;
   const uncertaintySeconds = Math.max(1, Math.max(midpoint - earliest, latest - midpoint) / 1000);
-  const [size, unit] = TIME_UNITS.find(([size]) => uncertaintySeconds >= 2 * size) ?? [1, "s"];
-  return `${formatUtcSecond(midpoint)} ±${Math.ceil(uncertaintySeconds / size)} ${unit}`;
+  const [unitSeconds, unit] = TIME_UNITS.find(([size]) => uncertaintySeconds >= 2 * size) ?? [1, "s"];
+  return `${formatUtcSecond(midpoint)} ±${Math.ceil(uncertaintySeconds / unitSeconds)} ${unit}`;
 }
 
+/** Units of time with their length in seconds, longest first. */
 const TIME_UNITS = [
   [86_400, "days"],
   [3600, "h"],

@@ -9,13 +9,11 @@ export interface UsageEntry {
    */
   readonly name: string;
   readonly isPrefix: boolean;
+  /** The number of keys under the prefix. */
   readonly keys: number;
   /** Bytes of the keys and their current values, without history. */
   readonly bytes: number;
-  /**
-   * The change in size within the last `seconds` seconds, which cover at most an hour. Missing if no earlier
-   * size is known.
-   */
+  /** How the size has changed recently. `seconds` is the length of the measured period, at most an hour. Missing if no earlier size is known. */
   readonly growth?: { readonly keys: number; readonly bytes: number; readonly seconds: number } | undefined;
 }
 
@@ -23,10 +21,7 @@ export interface UsageEntry {
 export interface Usage {
   readonly revision: number;
   readonly total: UsageEntry;
-  /**
-   * Up to 200 entries in key order. The first page also includes any entry beyond those 200 that has more
-   * than 1/32 of the total bytes.
-   */
+  /** The prefixes and keys directly below the prefix: up to 200, in key order. The first page also lists large entries from later pages: those with more than 1/32 of the total bytes. */
   readonly entries: readonly UsageEntry[];
   /** The key at which the next page begins. */
   readonly next?: string | undefined;
@@ -41,19 +36,18 @@ export interface UsageTreeOptions {
   readonly depthMax: number;
   /** How many entries of each prefix are shown. */
   readonly entriesMax: number;
+  /** The measure by which entries are sorted, largest first. */
   readonly order: keyof typeof USAGE_ORDERS;
 }
 
+/** The measures by which a usage tree can be sorted. Each function returns that measure of an entry. */
 export const USAGE_ORDERS = {
   size: ({ bytes }: UsageEntry): number => bytes,
   keys: ({ keys }: UsageEntry): number => keys,
   growth: ({ growth }: UsageEntry): number => growth?.bytes ?? 0,
 } as const;
 
-/**
- * A prefix is expanded in the usage tree only if it has at least this fraction of the total. So at most about
- * ten prefixes per level need a request.
- */
+/** The usage tree lists the children of a prefix only if the prefix has at least this fraction of the total. Listing children takes a request, so this limits the requests to about ten per level. */
 const EXPANDED_FRACTION_MIN = 0.1;
 /**
  * Below the first level of the usage tree, a single key is shown only if it has at least this fraction of the
@@ -67,16 +61,16 @@ export async function usageTree(
   { depthMax, entriesMax, order }: UsageTreeOptions,
   fetchUsage: (prefix: string) => Promise<Usage>,
 ): Promise<UsageRow[]> {
-  const weightOf = USAGE_ORDERS[order];
+  const measureOf = USAGE_ORDERS[order];
   const root = await fetchUsage(prefix);
   const reachesFractionOfTotal = (entry: UsageEntry, fraction: number): boolean =>
-    weightOf(entry) > 0 && weightOf(entry) >= fraction * Math.abs(weightOf(root.total));
+    measureOf(entry) > 0 && measureOf(entry) >= fraction * Math.abs(measureOf(root.total));
   const rows: UsageRow[] = [{ ...root.total, depth: 0 }];
   const addRows = async ({ entries }: Usage, depth: number): Promise<void> => {
     const shownEntries = entries.filter(
       (entry) => depth === 1 || entry.isPrefix || reachesFractionOfTotal(entry, SHOWN_KEY_FRACTION_MIN),
     );
-    for (const entry of shownEntries.sort((a, b) => weightOf(b) - weightOf(a)).slice(0, entriesMax)) {
+    for (const entry of shownEntries.sort((a, b) => measureOf(b) - measureOf(a)).slice(0, entriesMax)) {
       rows.push({ ...entry, depth });
       if (entry.isPrefix && depth < depthMax && reachesFractionOfTotal(entry, EXPANDED_FRACTION_MIN))
         await addRows(await fetchUsage(entry.name), depth + 1);

@@ -1,6 +1,4 @@
-/**
- * The total number of watchers that the NATS clients with one name (all instances of an application) have.
- */
+/** The number of watchers of one application. An application is all NATS clients that connect with the same name. */
 export interface NamedWatchers {
   readonly name: string;
   readonly watchers: number;
@@ -23,11 +21,11 @@ export function topWatchers(entries: Iterable<NamedWatchers>): NamedWatchers[] {
   const counts = new Map<string, number>();
   for (const { name, watchers } of entries)
     if (watchers > 0) counts.set(name, (counts.get(name) ?? 0) + watchers);
-  const sorted = Array.from(counts, ([name, watchers]) => ({ name, watchers })).sort(
+  const sortedCounts = Array.from(counts, ([name, watchers]) => ({ name, watchers })).sort(
     (a, b) => b.watchers - a.watchers,
   );
-  const topEntries = sorted.filter(({ name }) => name !== OTHER_CLIENTS_LABEL).slice(0, NAMES_MAX);
-  const otherCount = countWatchers(sorted) - countWatchers(topEntries);
+  const topEntries = sortedCounts.filter(({ name }) => name !== OTHER_CLIENTS_LABEL).slice(0, NAMES_MAX);
+  const otherCount = countWatchers(sortedCounts) - countWatchers(topEntries);
   return otherCount === 0 ? topEntries : [...topEntries, { name: OTHER_CLIENTS_LABEL, watchers: otherCount }];
 }
 

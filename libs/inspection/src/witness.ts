@@ -29,9 +29,9 @@ export function summarizeWitness(members: readonly WitnessReporter[]): WitnessOv
     .flatMap(({ name, role, state }) =>
       state?.machine?.witness ? { name, role, ...state.machine.witness } : [],
     );
-  const referenceReport = reports.find(({ role }) => role === "leader") ?? reports[0];
-  if (referenceReport === undefined) return undefined;
-  const reportsOfSameObject = reports.filter(({ object }) => object === referenceReport.object);
+  const leaderOrFirstReport = reports.find(({ role }) => role === "leader") ?? reports[0];
+  if (leaderOrFirstReport === undefined) return undefined;
+  const reportsOfSameObject = reports.filter(({ object }) => object === leaderOrFirstReport.object);
   const faults = reportsOfSameObject.flatMap(({ name, state, failure }) => {
     const reason = failure ?? (state === "missing" ? "its object is missing" : undefined);
     return reason === undefined ? [] : `${name}: ${reason}`;
@@ -39,9 +39,9 @@ export function summarizeWitness(members: readonly WitnessReporter[]): WitnessOv
   const { state, half: claimantIds } =
     reportsOfSameObject.find((report) => report.state === "claimed") ??
     reportsOfSameObject.find((report) => report.state !== "open") ??
-    referenceReport;
+    leaderOrFirstReport;
   return {
-    address: referenceReport.address,
+    address: leaderOrFirstReport.address,
     state: state === "open" && reportsOfSameObject.length < reports.length ? "changing" : state,
     half: claimantIds,
     faults,
@@ -87,18 +87,17 @@ export function witnessProblem(members: readonly MemberOverview[]): Problem | un
   const hasLeader = members.some(({ role }) => role === "leader");
   const remedy = witnessRemedy(witness, { hasLeader, hasUnresponsiveVoter: unresponsiveVoters.length > 0 });
   if (claimantIds === undefined) return { ...problem, remedy };
-  const lostClaimants = unresponsiveVoters
+  const unresponsiveClaimantNames = unresponsiveVoters
     .filter(({ id }) => claimantIds.includes(id))
     .map(({ name }) => name);
-  // Unresponsive voters that have claimed the witness block the cluster only if there is no leader. With a
-  // leader, the remaining voters are a majority and don't need the witness.
-  if (lostClaimants.length > 0 && !hasLeader)
+  // Voters that have claimed the witness and don't respond block the cluster, but only if there is no leader. If there is a leader, the remaining voters are a majority and don't need the witness.
+  if (unresponsiveClaimantNames.length > 0 && !hasLeader)
     return {
       subject: "witness",
       state: "error",
-      text: `${lostClaimants.join(" and ")} ${lostClaimants.length === 1 ? "has" : "have"} claimed it, and may have writes that no running member has, so the others don't take over`,
+      text: `${unresponsiveClaimantNames.join(" and ")} ${unresponsiveClaimantNames.length === 1 ? "has" : "have"} claimed it, and may have writes that no running member has, so the others don't take over`,
       remedy:
-        `Start ${lostClaimants.join(" and ")}, or repair the network. A member with corrupt data runs but doesn't answer, and its log says so. ` +
+        `Start ${unresponsiveClaimantNames.join(" and ")}, or repair the network. A member with corrupt data runs but doesn't answer, and its log says so. ` +
         "If the data are lost or corrupt, stop that half, and `quorate recover` says what a recovery costs.",
     };
   const text = [problem.text, ...faults].join("; ");
@@ -110,8 +109,7 @@ function witnessRemedy(
   { hasLeader, hasUnresponsiveVoter }: Record<"hasLeader" | "hasUnresponsiveVoter", boolean>,
 ): string {
   const accessCheckAdvice = `Check that each voter can read and write at ${address}`;
-  // Without a leader, the advice can't be to move the witness to another address, because only a leader can
-  // do that.
+  // Only a leader can move the witness to another address. So without a leader, the advice doesn't suggest that.
   if (faults.length > 0 && !hasLeader)
     return `${accessCheckAdvice}, or start the other voters. If they and the object are lost, run \`quorate recover\`, but only once: a recovery deletes the object.`;
   const splitBrainHint =

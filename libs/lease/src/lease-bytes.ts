@@ -12,9 +12,9 @@ export function writeLease(target: Uint8Array, offset: number, lease: LeaseId): 
   writeUint32(target, offset + 4, Number(bits & 0xffff_ffffn));
 }
 
-export function readLease(source: Uint8Array, offset: number): LeaseId {
-  const high = readUint32(source, offset);
-  const low = readUint32(source, offset + 4);
-  if (high === 0 && low === 0) return NO_LEASE;
-  return BigInt.asIntN(64, (BigInt(high) << 32n) | BigInt(low)) as LeaseId;
+export function readLease(bytes: Uint8Array, offset: number): LeaseId {
+  const highBits = readUint32(bytes, offset);
+  const lowBits = readUint32(bytes, offset + 4);
+  if (highBits === 0 && lowBits === 0) return NO_LEASE;
+  return BigInt.asIntN(64, (BigInt(highBits) << 32n) | BigInt(lowBits)) as LeaseId;
 }

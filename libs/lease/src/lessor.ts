@@ -16,16 +16,14 @@ export interface LessorOptions {
   readonly expiriesPerSecondMax: number;
 }
 
-/**
- * The lessor's default options. The limit of expiries is the same as in etcd. The checkpoint interval
- * differs: etcd writes no checkpoints by default.
- */
+/** The lessor's default options. `expiriesPerSecondMax` is the same as in etcd. `checkpointEveryMs` differs, because etcd writes no checkpoints by default. */
 export const LESSOR_DEFAULTS = { checkpointEveryMs: 60_000, expiriesPerSecondMax: 750 } as const;
 
 /** A lease as the leader sees it. */
 export interface LeaseView {
   readonly id: LeaseId;
   readonly ttlSeconds: number;
+  /** The index of the log entry that granted the lease. It distinguishes leases that have had the same id. */
   readonly sequence: number;
   /** When the lease expires unless it is renewed, on the lessor's clock. */
   readonly deadline: number;
@@ -41,7 +39,9 @@ interface Lease extends LeaseView {
   checkpointed: boolean;
   /** The time of the next checkpoint. */
   checkpointAt: number;
+  /** The lease's entry in the heap of expiry timers. */
   readonly expiry: LeaseTimer;
+  /** The lease's entry in the heap of checkpoint timers. */
   readonly checkpoint: LeaseTimer;
 }
 
@@ -81,9 +81,7 @@ export class Lessor {
   }
 
   /**
-   * Makes this lessor the leader's. Every lease gets its full TTL, or the remaining time of its checkpoint.
-   * The election timeout is added, because no client could renew a lease while there was no leader. O(n log
-   * n).
+   * Makes this lessor the primary one, when its member has become leader. Every lease gets its full TTL, or the remaining time from its checkpoint. The election timeout is added, because no client could renew a lease while there was no leader. Takes O(n log n) time.
    *
    * @param now When this leader could first accept renewals.
    */
@@ -164,10 +162,7 @@ export class Lessor {
     return expired;
   }
 
-  /**
-   * Puts an expired lease back on the expiry heap, when `takeExpired` has returned the lease but the caller
-   * could not end it. The lease is due again at once, unless it was renewed meanwhile.
-   */
+  /** Puts an expired lease back on the expiry heap. Call this if `takeExpired` has returned a lease that then could not be ended. The lease is due again at once, unless it was renewed meanwhile. */
   postpone(id: LeaseId): void {
     const lease = this.#leases.get(id);
     if (lease !== undefined) this.#armExpiryTimer(lease);
@@ -182,8 +177,7 @@ export class Lessor {
       if (lease === undefined) break;
       const remainingMs = lease.deadline - now;
       if (lease.checkpointAt <= now) {
-        // This call came late, and the lease now has too little time left for a checkpoint. Its checkpoint
-        // timer is not armed again, because the timer would be due at once, and the loop would never end.
+        // `takeCheckpoints` was called late, so the lease has too little time left to need a checkpoint. The lease's checkpoint timer is not armed again: it would be due at once, and this loop would never end.
         if (remainingMs <= checkpointEveryMs) continue;
         // Rounded up, so that the next leader never shortens the lease.
         dueCheckpoints.push({
@@ -225,7 +219,7 @@ export class Lessor {
   }
 
   #armExpiryTimer(lease: Lease): void {
-    schedule(this.#expiryTimers, lease.expiry, lease.deadline);
+    scheduleTimer(this.#expiryTimers, lease.expiry, lease.deadline);
   }
 
   #scheduleCheckpoint(lease: Lease, now: number): void {
@@ -236,12 +230,12 @@ export class Lessor {
   /** Schedules the lease's next checkpoint. A lease with little time left gets none until it is renewed. */
   #armCheckpointTimer(lease: Lease): void {
     if (lease.deadline - lease.checkpointAt > this.options.checkpointEveryMs)
-      schedule(this.#checkpointTimers, lease.checkpoint, lease.checkpointAt);
+      scheduleTimer(this.#checkpointTimers, lease.checkpoint, lease.checkpointAt);
   }
 }
 
 /** Adds a timer to the heap. A timer that is already in the heap keeps its time. */
-function schedule(heap: Heap<LeaseTimer>, timer: LeaseTimer, dueAt: number): void {
+function scheduleTimer(heap: Heap<LeaseTimer>, timer: LeaseTimer, dueAt: number): void {
   if (timer.heapIndex >= 0) return;
   timer.dueAt = dueAt;
   heap.set(timer);

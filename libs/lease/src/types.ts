@@ -25,7 +25,8 @@ export interface LeaseRecord {
  */
 export interface LeaseCheckpoint {
   readonly id: LeaseId;
+  /** The index of the log entry that granted the lease. It distinguishes leases that have had the same id. */
   readonly sequence: number;
-  /** 0 clears the checkpoint. */
+  /** The seconds that the lease has left. 0 clears the checkpoint. */
   readonly remainingSeconds: number;
 }

@@ -14,21 +14,18 @@ export function supersedes(lineage: Lineage, other: Lineage): boolean {
 }
 
 /**
- * Returns the entry that describes how the cluster `successor` replaces the cluster `own`, or `undefined` if
- * `successor` doesn't replace `own`.
+ * Checks whether the cluster `successor` replaces the cluster `own`. If so, returns the entry for `own` in the successor's list of replaced clusters. Otherwise returns `undefined`.
  *
- * Two recoveries of one cluster may know nothing of each other, or may each list the other as replaced. Then
- * the later recovery wins. If the later recovery doesn't list the earlier recovery, the result has
- * `replacedAt: 0`, because the operator has not accepted the loss of any write of the earlier recovery.
+ * Both clusters may come from recoveries of the same earlier cluster. They may then know nothing of each other, or each may list the other as replaced. In both cases the later recovery wins. If it doesn't list the earlier one, an entry with `replacedAt: 0` is made up: the operator has accepted the loss of none of the earlier one's writes.
  */
 export function findReplacement(successor: Lineage, own: Lineage): Ancestor | undefined {
   const ownAsAncestor = findAncestor(successor, own);
   const successorAsAncestor = findAncestor(own, successor);
   if (isSameCluster(successor, own)) return undefined;
   if ((ownAsAncestor === undefined) !== (successorAsAncestor === undefined)) return ownAsAncestor;
-  const successorNewerBy =
+  const successorRecencyOrder =
     recoveryConfirmedAt(successor) - recoveryConfirmedAt(own) || Number(successor.clusterId - own.clusterId);
-  if (successorNewerBy < 0) return undefined;
+  if (successorRecencyOrder < 0) return undefined;
   if (ownAsAncestor !== undefined) return ownAsAncestor;
   return areRecoveriesOfSameCluster(successor, own)
     ? { clusterId: own.clusterId, mark: own.mark, replacedAt: 0 }

@@ -14,7 +14,9 @@ import { RECORD_FILE } from "./record-schema";
  * `quorate member`, which has the raft-node's directory inside.
  */
 export interface DataDirectoryHandle {
+  /** The path of the `--data-dir`. */
   readonly directory: string;
+  /** The path of the raft-node's directory. For a separate raft-node, it equals `directory`. */
   readonly nodeDir: string;
   readonly isSeparateNode: boolean;
   read(): MemberRecord;

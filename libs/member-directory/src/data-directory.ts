@@ -20,10 +20,7 @@ export function hasData(options: DirectoryOptions): boolean {
   }
 }
 
-/**
- * Returns the cluster name that is stored in the data directory, if the member has run before. With the
- * stored name, neither a restart nor the first start after a restore needs the cluster token.
- */
+/** Returns the cluster name that is stored in the data directory, if the member has run before. Because the name is stored, a restart needs no `--initial-cluster-token`, and neither does the first start after a restore. */
 export function storedCluster(options: DirectoryOptions): string | undefined {
   try {
     const storedIdentity = readStoredIdentity(options);

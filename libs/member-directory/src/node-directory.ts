@@ -47,8 +47,7 @@ function classifyContents(path: string, { membership, directoryId }: MemberRecor
       ? "other-files"
       : "empty";
   }
-  // A state without a log means an interrupted takeover from etcd. A normal member creates its log before its
-  // state, whereas a takeover creates the log last.
+  // A state database without a Raft log means that a takeover from etcd was interrupted. A takeover creates the log last, whereas a normal member creates its log before its state.
   if (pathExists("state") && !pathExists(LOG_DIRECTORY, "CURRENT")) return "half-taken-over";
   if (!pathExists(LOG_DIRECTORY)) return "empty";
   // A member whose log has a term above 0 may have voted, even if its lifecycle record doesn't say that it

@@ -3,7 +3,7 @@ import { ID, TEXTS_BY_ID } from "@quorate/storage";
 import * as z from "zod";
 
 const OPTIONAL_NUMBER = z.number().optional();
-const URL_LIST = z.array(z.string());
+const URL_LIST_SCHEMA = z.array(z.string());
 const CLUSTER_IDENTITY_SCHEMA = z.object({ clusterId: ID, mark: OPTIONAL_NUMBER });
 /**
  * The schema of a `Fork`: the last log entry that a recovered cluster has from the cluster that it replaces.
@@ -36,8 +36,8 @@ export const SUCCESSION = z.object({
   isSource: z.boolean(),
   mayBeUnlisted: OPTIONAL_BOOLEAN,
   sites: z.array(z.string()).optional(),
-  peerUrls: URL_LIST.optional(),
-  formerPeers: URL_LIST.optional(),
+  peerUrls: URL_LIST_SCHEMA.optional(),
+  formerPeers: URL_LIST_SCHEMA.optional(),
 });
 /**
  * The schema of the initial members' agreement on a new cluster's id. The members store the agreement and
@@ -55,7 +55,7 @@ export const IDENTITY = z.object({
   cluster: z.string(),
   origin: z.enum(["founder", "joined"]),
   hasRun: z.boolean(),
-  peers: URL_LIST,
+  peers: URL_LIST_SCHEMA,
   forced: z.object({ clusterId: ID, token: z.string().optional() }).optional(),
 });
 /** The schema of the state of a member whose data may no longer be used. `state` gives the reason. */
@@ -68,13 +68,13 @@ export const RETIRED = z.object({
 /** The schema that identifies the competing cluster in a split brain. */
 export const OTHER_SIDE = RECOVERY_ID.extend({ nextRevision: OPTIONAL_NUMBER });
 export const ADDRESSES = z.object({
-  own: URL_LIST.optional(),
-  rejoin: URL_LIST.optional(),
-  formerPeers: URL_LIST.optional(),
-  predecessorPeers: URL_LIST.optional(),
+  own: URL_LIST_SCHEMA.optional(),
+  rejoin: URL_LIST_SCHEMA.optional(),
+  formerPeers: URL_LIST_SCHEMA.optional(),
+  predecessorPeers: URL_LIST_SCHEMA.optional(),
   vacated: z.array(z.object({ memberId: ID, url: z.string() })).optional(),
   forcedFrom: z
-    .object({ clusterId: ID, voters: z.array(z.object({ name: z.string(), peerUrls: URL_LIST })) })
+    .object({ clusterId: ID, voters: z.array(z.object({ name: z.string(), peerUrls: URL_LIST_SCHEMA })) })
     .optional(),
 });
 const NONE_STATE_SCHEMA = z.object({ state: z.literal("none") });
@@ -96,7 +96,7 @@ export const RECORD = z.object({
   ]),
   cancellation: z.discriminatedUnion("state", [
     z.object({ state: z.enum(["none", "ruled-out"]) }),
-    z.object({ state: z.literal("checking"), predecessorUrls: URL_LIST }),
+    z.object({ state: z.literal("checking"), predecessorUrls: URL_LIST_SCHEMA }),
     z.object({ state: z.literal("cancelled"), recovery: RECOVERY_ID }),
   ]),
   splitBrain: z.discriminatedUnion("state", [
@@ -122,4 +122,5 @@ export const RECORD = z.object({
  * together with the raft-node's data.
  */
 export const RECORD_FILE = "lifecycle.json";
+/** The current format version of `lifecycle.json`. */
 export const RECORD_FORMAT = 2;

@@ -72,9 +72,8 @@ function compareObjects(before: JsonObject, after: JsonObject, options: CompareO
   const allDifferences = jsonDifferences(before, after, kindSchema(textAt(after, "apiVersion")!, kind));
   const shownDifferences = options.showNoise ? allDifferences : withoutNoise(allDifferences);
   const hiddenSecretPaths = options.showSecrets ? [] : secretPaths([before, after]);
-  // `managedFields` doesn't record who removed a field, so across several writes a removal may have come from
-  // any writer.
-  const mayHaveOtherWriter =
+  // If several writes lie between the two values and a field was removed, the writer is unknown. The reason is that `managedFields` doesn't record who removed a field.
+  const isWriterUncertain =
     options.spansWrites === true && shownDifferences.some((difference) => difference.after === undefined);
   return {
     differences: shownDifferences.map((difference) =>
@@ -84,13 +83,13 @@ function compareObjects(before: JsonObject, after: JsonObject, options: CompareO
       ),
     ),
     noiseCount: allDifferences.length - shownDifferences.length,
-    writer: mayHaveOtherWriter ? undefined : findWriter(before, after, options),
+    writer: isWriterUncertain ? undefined : findWriter(before, after, options),
     note: allDifferences.length === 0 ? "the same object in another encoding" : undefined,
     kind,
   };
 }
 
-/** Returns true if the path of a difference lies inside `otherPath`, or contains `otherPath`. */
+/** Returns true if the path of a difference and `otherPath` overlap, which means that one is a prefix of the other. */
 function overlaps({ path }: JsonDifference, otherPath: PropertyPath): boolean {
   return otherPath.every((name, index) => index >= path.length || path[index] === name);
 }

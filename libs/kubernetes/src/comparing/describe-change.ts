@@ -25,24 +25,21 @@ export interface Change extends Comparison {
    * escaped.
    */
   readonly subject: string;
-  /**
-   * Set if the whole change is routine noise (a lease, an event or a status update), to the kind of noise.
-   * Never set with `showNoise`.
-   */
+  /** The kind of noise, if the whole change is routine noise: a lease, an event or a status update. Always `undefined` with the option `showNoise`. */
   readonly noise: Noise | undefined;
 }
 
 /** Describes what a write changed, and whether the change is only routine noise such as a lease renewal. */
 export function describeChange(write: KeyWrite, options: CompareOptions = {}): Change {
   const { key, before, after, isCreation = before === undefined } = write;
-  const putAction = isCreation ? "created" : "modified";
-  const action = after === undefined ? "deleted" : putAction;
+  const actionIfPut = isCreation ? "created" : "modified";
+  const action = after === undefined ? "deleted" : actionIfPut;
   const registryKey = parseRegistryKey(key, options.prefix);
-  const keyNoise = registryKey === undefined || options.showNoise ? undefined : noiseOfKey(registryKey);
-  const comparison = keyNoise === undefined ? compareWrite(write, action, options) : NO_DIFFERENCES;
+  const noiseKindOfKey = registryKey === undefined || options.showNoise ? undefined : noiseOfKey(registryKey);
+  const comparison = noiseKindOfKey === undefined ? compareWrite(write, action, options) : NO_DIFFERENCES;
   const kind = comparison.kind ?? (registryKey && builtInKindOf(registryKey));
   const isStatusOnlyChange = comparison.noiseCount > 0 && comparison.differences.length === 0;
-  const noise = keyNoise ?? (isStatusOnlyChange ? "status" : undefined);
+  const noise = noiseKindOfKey ?? (isStatusOnlyChange ? "status" : undefined);
   return { ...comparison, kind, action, subject: printable(formatSubject(key, registryKey, kind)), noise };
 }
 
@@ -64,8 +61,7 @@ function compareWrite(
 
 function formatSubject(key: string, registryKey: RegistryKey | undefined, kind: string | undefined): string {
   if (registryKey === undefined) return key;
-  // The API server's internal records, such as `/registry/ranges/serviceips`, are identified only by their
-  // key.
+  // Some keys hold internal records of the API server and not objects, such as `/registry/ranges/serviceips`. Such a record is shown by its plain key.
   const isKnownResource = registryKey.group !== undefined || builtInKindOf(registryKey) !== undefined;
   if (!isKnownResource && (kind === undefined || registryKey.namespace === undefined)) return key;
   const resourceType = kind ?? [registryKey.resource, registryKey.group].filter(Boolean).join(".");

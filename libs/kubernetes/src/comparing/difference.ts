@@ -14,18 +14,17 @@ export interface Difference {
   readonly after?: Json;
   /** True if the values belong to a Kubernetes Secret. `before` and `after` are then left out. */
   readonly isHidden?: true;
-  /**
-   * A line diff, which replaces `before` and `after` for multi-line texts. Each line begins with `- `, `+ `
-   * or two spaces, or is `...`.
-   */
+  /** A line-by-line diff. For multi-line texts, it is given instead of `before` and `after`. Each line begins with `- `, `+ ` or two spaces. A line `...` stands for omitted lines. */
   readonly lines?: readonly string[];
 }
 
 /** The maximum number of characters of a value that one line shows. */
 const VALUE_CHARACTERS_MAX = 200;
-/** How many characters of a shortened value are shown before its first difference. */
+/** When a long value is shortened for display, this many characters are kept before the first character that differs. */
 const CONTEXT_CHARACTERS = 40;
+/** Matches a string that is simple enough to be shown without quotes. */
 const UNQUOTED_TEXT = /^[\w/][\w.:/@+=-]*$/;
+/** Matches a string that needs quotes, because it would be mistaken for a boolean, `null` or a number. */
 const LOOKS_LIKE_LITERAL = /^(?:true|false|null|[\d.]+(?:e[+-]?\d+)?)$/;
 
 export function toDifference({ path, before, after }: JsonDifference, isHidden: boolean): Difference {

@@ -3,9 +3,7 @@ import { diffArrays } from "diff";
 import { equalJson, isList, isObject, jsonText, valueAt, type Json } from "../json/json";
 import { fieldNamed, messageSchema, type MessageSchema } from "../schema/schema";
 
-/**
- * One step of a path into JSON: a property name, or a list item identified by its merge keys or its index.
- */
+/** One step of a path into JSON: a property name or a list item. A list item is identified by its index, or by its Kubernetes merge keys (identifying fields such as `name`). */
 export type PathStep = string | { readonly item: string };
 
 export interface JsonDifference {
@@ -16,25 +14,17 @@ export interface JsonDifference {
   readonly after: Json | undefined;
 }
 
-/**
- * A pseudo path step that marks a difference as "the list was reordered". In such a difference, `before` and
- * `after` list the items' merge keys in the old and the new order.
- */
+/** A pseudo path step that marks a difference as "the list was reordered". In such a difference, `before` and `after` list the items in the old and the new order. Each item is given by its merge keys (its identifying fields). */
 export const REORDERED_PATH_STEP: PathStep = { item: "order of items" };
-/**
- * The maximum edit distance up to which two lists or texts are aligned. Aligning takes time that is quadratic
- * in the number of differences.
- */
+/** The maximum edit distance that the diff algorithm handles for two lists or texts. The limit is needed because the algorithm's time is quadratic in the number of differences. */
 export const EDIT_DISTANCE_MAX = 1000;
-/**
- * The Kubernetes merge keys (fields that identify a list item) to try if the schema defines none for a list,
- * as in custom resources.
- */
+/** The merge keys (fields that identify a list item) to try, in this order, for a list whose schema defines none. Lists in custom resources are an example. */
 const FALLBACK_MERGE_KEYS = [["name"], ["type"]];
 
-/** What the generated schema says about a value. */
+/** What the generated Kubernetes protobuf schema says about the type of a JSON value. */
 interface TypeInfo {
   readonly schema?: MessageSchema | undefined;
+  /** For a list: the fields that identify an item. */
   readonly mergeKeys?: readonly string[];
   readonly isMap?: boolean;
 }
@@ -60,7 +50,7 @@ function collectDifferences(
   const isObjectProperty = typeof path.at(-1) === "string";
   const oldValue = before ?? (isObjectProperty ? emptyLike(after) : before);
   const newValue = after ?? (isObjectProperty ? emptyLike(before) : after);
-  const countBefore = differences.length;
+  const differenceCountAtStart = differences.length;
   if (isObject(oldValue) && isObject(newValue)) {
     for (const name of new Set([...Object.keys(oldValue), ...Object.keys(newValue)])) {
       const propertyPair = {
@@ -84,7 +74,7 @@ function collectDifferences(
           differences,
         );
   }
-  if (differences.length === countBefore) differences.push(valuePair);
+  if (differences.length === differenceCountAtStart) differences.push(valuePair);
 }
 
 function emptyLike(json: Json | undefined): Json | undefined {
@@ -111,55 +101,53 @@ function pairItemsByMergeKey(
     const oldItems = itemsByKey(before, candidateMergeKeys);
     const newItems = itemsByKey(after, candidateMergeKeys);
     if (oldItems === undefined || newItems === undefined) continue;
-    const pairs: JsonDifference[] = [...new Set([...oldItems.keys(), ...newItems.keys()])].map((item) => ({
+    const itemPairs: JsonDifference[] = [...new Set([...oldItems.keys(), ...newItems.keys()])].map((item) => ({
       path: [{ item }],
       before: oldItems.get(item),
       after: newItems.get(item),
     }));
-    // The order of items matters for init containers and environment variables.
+    // A changed order counts as a difference, because the order matters in some lists, such as init containers and environment variables.
     const oldOrder = [...oldItems.keys()].filter((item) => newItems.has(item));
     const newOrder = [...newItems.keys()].filter((item) => oldItems.has(item));
     if (!equalJson(oldOrder, newOrder))
-      pairs.push({ path: [REORDERED_PATH_STEP], before: oldOrder, after: newOrder });
-    return pairs;
+      itemPairs.push({ path: [REORDERED_PATH_STEP], before: oldOrder, after: newOrder });
+    return itemPairs;
   }
   return undefined;
 }
 
-function itemsByKey(items: readonly Json[], keys: readonly string[]): Map<string, Json> | undefined {
-  const byKey = new Map<string, Json>();
+function itemsByKey(items: readonly Json[], mergeKeys: readonly string[]): Map<string, Json> | undefined {
+  const itemByMergeKey = new Map<string, Json>();
   for (const item of items) {
-    const mergeKeyValues = keys.map((key) => valueAt(item, key)).filter((part) => part !== undefined);
+    const mergeKeyValues = mergeKeys.map((key) => valueAt(item, key)).filter((part) => part !== undefined);
     if (mergeKeyValues.length === 0) return undefined;
-    byKey.set(
+    itemByMergeKey.set(
       mergeKeyValues.map((part) => (typeof part === "string" ? part : jsonText(part))).join("/"),
       item,
     );
   }
-  return byKey.size === items.length ? byKey : undefined;
+  return itemByMergeKey.size === items.length ? itemByMergeKey : undefined;
 }
 
-/**
- * Pairs the items of two lists by position. Equal items are aligned first, so that one inserted item is one
- * difference. The path of a removed item has the item's old index.
- */
+/** Pairs the items of two lists by position. Equal items are matched first, so that inserting one item yields only one difference. A pair's path has the item's new index, or its old index if the item was removed. */
 function pairItemsByPosition(before: readonly Json[], after: readonly Json[]): JsonDifference[] {
-  const diffRuns =
+  const diffChunks =
     diffArrays(before.map(jsonText), after.map(jsonText), { maxEditLength: EDIT_DISTANCE_MAX }) ?? [];
   const pairs: JsonDifference[] = [];
+  /** For each of the two lists, the start and the end of the range of changed items that still have to be paired. */
   const unpairedStart = { before: 0, after: 0 };
   const unpairedEnd = { before: 0, after: 0 };
   const pairChangedItems = (): void => {
     while (unpairedStart.before < unpairedEnd.before || unpairedStart.after < unpairedEnd.after) {
-      const item = String(
+      const indexText = String(
         unpairedStart.after < unpairedEnd.after ? unpairedStart.after : unpairedStart.before,
       );
       const oldItem = unpairedStart.before < unpairedEnd.before ? before[unpairedStart.before++] : undefined;
       const newItem = unpairedStart.after < unpairedEnd.after ? after[unpairedStart.after++] : undefined;
-      pairs.push({ path: [{ item }], before: oldItem, after: newItem });
+      pairs.push({ path: [{ item: indexText }], before: oldItem, after: newItem });
     }
   };
-  for (const { added, removed, count } of diffRuns) {
+  for (const { added, removed, count } of diffChunks) {
     const isEqual = !added && !removed;
     if (isEqual) pairChangedItems();
     if (!added) unpairedEnd.before += count;

@@ -1,7 +1,4 @@
-/**
- * Decides what is noise: the writes that a healthy cluster makes all day, and the bookkeeping that comes with
- * every write.
- */
+/** Decides which changes of Kubernetes objects are noise. Noise is the routine writes of a healthy Kubernetes cluster, and the bookkeeping fields that change with every write. */
 import type { RegistryKey } from "../schema/registry-key";
 import type { JsonDifference } from "./json-differences";
 
@@ -31,8 +28,8 @@ export function noiseOfKey({ group, resource }: RegistryKey): "lease" | "event" 
  */
 export function withoutNoise(differences: readonly JsonDifference[]): JsonDifference[] {
   const relevantDifferences = differences.filter(
-    ({ path: [first, second] }) =>
-      first !== "status" && !(first === "metadata" && BOOKKEEPING_FIELDS.has(second)),
+    ({ path: [topLevelField, nestedField] }) =>
+      topLevelField !== "status" && !(topLevelField === "metadata" && BOOKKEEPING_FIELDS.has(nestedField)),
   );
   // The last-applied-configuration annotation of `kubectl apply` only repeats the other differences. So it is
   // shown only if nothing else changed.

@@ -22,10 +22,7 @@ import {
 const CLOCK_SKEW_MS = 60_000;
 
 export interface WriterOptions {
-  /**
-   * The earliest time at which the newer value can have been written, in milliseconds since 1970. This bound
-   * prevents a restored object from being attributed to its old field manager.
-   */
+  /** The earliest time at which the newer value can have been written, in milliseconds since 1970. Clearly older `managedFields` entries are ignored. So an object restored from a backup isn't attributed to the field manager that once wrote it. */
   readonly earliest?: number | undefined;
   /**
    * True if there may have been many writes between the two values, as between a snapshot and the live
@@ -46,14 +43,14 @@ export function findWriter(
 ): string | undefined {
   const oldManagedFields = listAt(before, "metadata", "managedFields");
   const newManagedFields = listAt(after, "metadata", "managedFields");
-  const isReplaced =
+  const wasRecreated =
     before !== undefined && textAt(before, "metadata", "uid") !== textAt(after, "metadata", "uid");
-  if (isReplaced || generationOf(after) < generationOf(before)) return undefined;
+  if (wasRecreated || generationOf(after) < generationOf(before)) return undefined;
   const earliestWriteTime = oldManagedFields.reduce<number>(
     (time, entry) => Math.max(time, entryTime(entry) ?? 0),
     earliest - CLOCK_SKEW_MS,
   );
-  // A write through the `scale` subresource leaves an entry without a time.
+  // An entry without a time counts as recent. A write through the `scale` subresource leaves such an entry.
   const recentEntries = newManagedFields.filter(
     (entry) => (entryTime(entry) ?? Infinity) >= earliestWriteTime,
   );
@@ -63,8 +60,7 @@ export function findWriter(
   const entriesOwningChange = recentEntries.filter((entry) =>
     ownsChange(valueAt(entry, "fieldsV1"), before, after),
   );
-  // An unchanged `managedFields` entry doesn't identify the writer, because a put that bypasses the API
-  // server also leaves the entry unchanged.
+  // Returns the one field manager that the entries name. Returns `undefined` if one of the entries is unchanged, because that proves nothing: a put that bypasses the API server leaves entries unchanged too.
   const provenManagerOf = (entries: readonly Json[]): string | undefined =>
     entries.some((entry) => oldManagedFields.some((old) => equalJson(old, entry)))
       ? undefined
@@ -73,8 +69,7 @@ export function findWriter(
     return provenManagerOf(entriesOwningChange.filter((entry) => textAt(entry, "subresource") !== "status"));
   const oldStamps = new Set(oldManagedFields.map(toWriteStamp));
   const newlyStampedEntries = recentEntries.filter((entry) => !oldStamps.has(toWriteStamp(entry)));
-  // Timestamps have a resolution of one second. A second write within the same second leaves the entry's
-  // timestamp unchanged, so the owners of the changed fields are the fallback.
+  // The writer is normally the manager whose entry has a new timestamp. But timestamps have a resolution of one second, so a second write in the same second changes none. The writer is then the manager that owns the changed fields.
   return provenManagerOf(newlyStampedEntries.length > 0 ? newlyStampedEntries : entriesOwningChange);
 }
 
@@ -94,28 +89,26 @@ function entryTime(entry: Json): number | undefined {
   return time === undefined ? undefined : Date.parse(time);
 }
 
+/** Returns a string that identifies the write which a `managedFields` entry records. */
 function toWriteStamp(entry: Json): string {
   return JSON.stringify(["manager", "operation", "subresource", "time"].map((name) => textAt(entry, name)));
 }
 
-/**
- * Returns true if a `fieldsV1` set contains a field that got a new value. In the set, `f:NAME` is a property,
- * and `k:JSON` is the list item with these properties.
- */
+/** Returns true if a field manager owns a field that got a new value. `fields` is the manager's set of owned fields, in Kubernetes' `fieldsV1` format. There, `f:NAME` selects a property, and `k:JSON` selects the list item that has the properties in `JSON`. */
 function ownsChange(fields: Json | undefined, before: Json | undefined, after: Json | undefined): boolean {
   if (!isObject(fields) || after === undefined || equalJson(before, after)) return false;
-  const steps = Object.entries(fields);
-  if (steps.length === 0) return !isObject(after);
-  return steps.some(([step, nestedFields]) =>
+  const fieldSelectors = Object.entries(fields);
+  if (fieldSelectors.length === 0) return !isObject(after);
+  return fieldSelectors.some(([step, nestedFields]) =>
     ownsChange(nestedFields, resolveFieldsV1Step(before, step), resolveFieldsV1Step(after, step)),
   );
 }
 
 function resolveFieldsV1Step(json: Json | undefined, step: string): Json | undefined {
   if (step.startsWith("f:")) return valueAt(json, step.slice(2));
-  const keys = step.startsWith("k:") ? parseJson(step.slice(2)) : undefined;
-  if (!isObject(keys) || !isList(json)) return undefined;
+  const itemKeyFields = step.startsWith("k:") ? parseJson(step.slice(2)) : undefined;
+  if (!isObject(itemKeyFields) || !isList(json)) return undefined;
   return json.find((item) =>
-    Object.entries(keys).every(([name, value]) => equalJson(valueAt(item, name), value)),
+    Object.entries(itemKeyFields).every(([name, value]) => equalJson(valueAt(item, name), value)),
   );
 }

@@ -1,8 +1,4 @@
-/**
- * Reads the CBOR (RFC 8949) in which a Kubernetes API server may store custom resources. Kubernetes writes
- * text as byte strings, and marks real bytes with the base64 tag. Undoing these conventions on top of a
- * general CBOR library would need as much code as this decoder.
- */
+/** Decodes CBOR (RFC 8949), in which a Kubernetes API server may store custom resources. Kubernetes writes text as CBOR byte strings, and marks binary data with the base64 tag. No CBOR library is used, because adapting one to these conventions would take as much code as this decoder. */
 import { base64Text, utf8Text } from "../json/byte-text";
 import { DEPTH_MAX, integerJson, setProperty, type Json } from "../json/json";
 
@@ -30,27 +26,27 @@ export function decodeCbor(bytes: Uint8Array): Json | undefined {
     if (depth > DEPTH_MAX || additionalInfo > 27)
       throw new RangeError("The value is too deep, or has no length.");
     const argumentOffset = offset;
-    const argument =
+    const cborArgument =
       additionalInfo < 24
         ? BigInt(additionalInfo)
         : readBytes(2 ** (additionalInfo - 24)).reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
-    const count = Number(argument);
+    const argumentAsNumber = Number(cborArgument);
     switch (initialByte >> 5) {
       case CBOR_MAJOR_TYPE.unsigned:
-        return integerJson(argument);
+        return integerJson(cborArgument);
       case CBOR_MAJOR_TYPE.negative:
-        return integerJson(-1n - argument);
+        return integerJson(-1n - cborArgument);
       case CBOR_MAJOR_TYPE.bytes:
       case CBOR_MAJOR_TYPE.text:
-        return (isBase64 ? base64Text : utf8Text)(readBytes(count));
+        return (isBase64 ? base64Text : utf8Text)(readBytes(argumentAsNumber));
       case CBOR_MAJOR_TYPE.list: {
         const list: Json[] = [];
-        while (list.length < count) list.push(readItem(depth + 1));
+        while (list.length < argumentAsNumber) list.push(readItem(depth + 1));
         return list;
       }
       case CBOR_MAJOR_TYPE.map: {
         const object: Record<string, Json> = {};
-        for (let pairsRead = 0; pairsRead < count; pairsRead += 1) {
+        for (let pairsRead = 0; pairsRead < argumentAsNumber; pairsRead += 1) {
           const name = readItem(depth + 1);
           if (typeof name !== "string") throw new RangeError("A member's name is no text.");
           setProperty(object, name, readItem(depth + 1));
@@ -58,14 +54,14 @@ export function decodeCbor(bytes: Uint8Array): Json | undefined {
         return object;
       }
       case CBOR_MAJOR_TYPE.tag:
-        return readItem(depth + 1, count === BASE64_TAG);
+        return readItem(depth + 1, argumentAsNumber === BASE64_TAG);
       default:
-        return additionalInfo < 25 ? simpleValue(count) : readFloat(argumentOffset, additionalInfo, count);
+        return additionalInfo < 25 ? simpleValue(argumentAsNumber) : readFloat(argumentOffset, additionalInfo, argumentAsNumber);
     }
   }
 
-  function readFloat(start: number, additionalInfo: number, bits: number): number {
-    if (additionalInfo > 25) return additionalInfo === 26 ? view.getFloat32(start) : view.getFloat64(start);
+  function readFloat(floatOffset: number, additionalInfo: number, bits: number): number {
+    if (additionalInfo > 25) return additionalInfo === 26 ? view.getFloat32(floatOffset) : view.getFloat64(floatOffset);
     // Decodes a half-precision float by hand, because older browsers lack `DataView.getFloat16`.
     const exponent = (bits >> 10) & 0x1f;
     const magnitude = ((bits & 0x3ff) + (exponent === 0 ? 0 : 0x400)) * 2 ** (Math.max(exponent, 1) - 25);

@@ -13,7 +13,7 @@ import { protobufFields, varintValue, WIRE_TYPE, type ProtobufField } from "./pr
  * The maximum nesting depth to which fields without a schema are decoded. Fields that are nested more deeply
  * appear as raw bytes.
  */
-const UNKNOWN_DEPTH_MAX = 20;
+const SCHEMALESS_DEPTH_MAX = 20;
 /** The range of valid timestamps, in seconds since 1970: from the year 1 to the year 10000. */
 const TIMESTAMP_SECONDS = { min: -62_135_596_800, max: 253_402_300_800 };
 
@@ -64,8 +64,7 @@ function addField(object: Record<string, Json>, field: ProtobufField, schema: Fi
   const value = decodeField(field, type);
   if (value === undefined) return false;
   if (name === undefined) {
-    // The fields of an inlined struct are merged into the parent object. Its unknown fields get the struct's
-    // field number as a prefix (`#3#17`), so that they don't collide with the parent's unknown fields.
+    // A field without a name is an inlined Go struct, whose fields are merged into the parent object. Fields without a schema are named by their number, as in `#17`. They get the struct's own field number as a prefix (`#3#17`), so that they don't collide with such fields of the parent.
     for (const [propertyName, propertyValue] of Object.entries(value as JsonObject))
       object[propertyName.startsWith("#") ? `#${field.number}${propertyName}` : propertyName] = propertyValue;
   } else if (shape === "list") ((object[name] ??= []) as Json[]).push(value);
@@ -86,9 +85,9 @@ function addMapEntry(
   const [keyField, valueField, extraField] = fields ?? [];
   if (keyField?.number !== 1 || (valueField?.number ?? 2) !== 2 || extraField !== undefined) return false;
   const key = decodeField(keyField, "string");
-  const value = decodeField(valueField ?? { ...entry, bytes: new Uint8Array(0) }, type);
-  if (typeof key !== "string" || value === undefined) return false;
-  setProperty((object[name!] ??= {}) as Record<string, Json>, key, value);
+  const entryValue = decodeField(valueField ?? { ...entry, bytes: new Uint8Array(0) }, type);
+  if (typeof key !== "string" || entryValue === undefined) return false;
+  setProperty((object[name!] ??= {}) as Record<string, Json>, key, entryValue);
   return true;
 }
 
@@ -112,9 +111,9 @@ function decodeField({ wireType, bytes }: ProtobufField, type: string): Json | u
  */
 function decodeUnknownFields(fields: readonly ProtobufField[], depth: number): JsonObject {
   const object: Record<string, Json> = {};
-  for (const [number, occurrences] of Map.groupBy(fields, (field) => field.number)) {
+  for (const [fieldNumber, occurrences] of Map.groupBy(fields, (field) => field.number)) {
     const values = occurrences.map((field) => decodeUnknownValue(field, depth));
-    object[`#${number}`] = values.length === 1 ? values[0]! : values;
+    object[`#${fieldNumber}`] = values.length === 1 ? values[0]! : values;
   }
   return object;
 }
@@ -126,7 +125,7 @@ function decodeUnknownValue({ wireType, bytes }: ProtobufField, depth: number): 
   // The protobuf tag of a length-delimited field 1 is the byte 0x0A, a line feed. So bytes that start with a
   // line feed may be a nested message, even if they are valid text.
   if (text !== undefined && !/^\n|[^\P{Cc}\t\n\r]/u.test(text)) return text;
-  const fields = depth < UNKNOWN_DEPTH_MAX ? protobufFields(bytes) : undefined;
+  const fields = depth < SCHEMALESS_DEPTH_MAX ? protobufFields(bytes) : undefined;
   return fields === undefined
     ? (text ?? { "#base64": base64Text(bytes) })
     : decodeUnknownFields(fields, depth + 1);

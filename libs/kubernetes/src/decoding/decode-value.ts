@@ -18,6 +18,7 @@ export type StoredValue =
 const PROTOBUF_PREFIX = "k8s\0";
 const CBOR_PREFIX = "\xd9\xd9\xf7";
 const ENCRYPTED_PREFIX = "k8s:enc:";
+/** How many bytes at the start of an encrypted value are searched for the name of the encryption key. */
 const KEY_NAME_BYTES_MAX = 512;
 /**
  * The protobuf field numbers of Kubernetes' envelope message `runtime.Unknown`, which follows the four bytes
@@ -28,7 +29,7 @@ const TYPE_META_SCHEMA = parseFields("1 apiVersion string,2 kind string");
 /** The schema for an unknown kind. Every kind has its metadata in field 1. */
 const UNKNOWN_KIND_SCHEMA = parseFields("1 metadata ObjectMeta");
 
-/** Decodes any bytes, and never throws. The result includes a Secret's data, so it must not be displayed. */
+/** Decodes a stored value. Accepts any bytes, and never throws. The result includes the data of Kubernetes Secrets, so it must be redacted before it is displayed. */
 export function decodeValue(value: Uint8Array): StoredValue {
   if (startsWith(value, ENCRYPTED_PREFIX)) {
     const headerText = utf8Text(value.subarray(ENCRYPTED_PREFIX.length, KEY_NAME_BYTES_MAX));
@@ -65,10 +66,7 @@ function decodeEnvelope(envelope: Uint8Array): JsonObject | undefined {
   return object && { apiVersion, kind, ...(kind === "StatefulSet" ? withTypedVolumeClaims(object) : object) };
 }
 
-/**
- * Adds `apiVersion` and `kind` to the volume claim templates of a StatefulSet. Protobuf doesn't store them
- * for nested objects, and this is the only place where an API server adds them.
- */
+/** Adds `apiVersion` and `kind` to the volume claim templates of a StatefulSet, as the API server does. Protobuf doesn't store these two fields for nested objects. The API server adds them to no other nested object. */
 function withTypedVolumeClaims(object: JsonObject): JsonObject {
   const claims = listAt(object, "spec", "volumeClaimTemplates").filter(isObject);
   if (claims.length === 0) return object;

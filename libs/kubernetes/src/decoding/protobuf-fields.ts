@@ -1,7 +1,4 @@
-/**
- * Splits protobuf messages into their fields. The reader of protobufjs isn't used, because its runtime would
- * be a fifth of the web UI's size.
- */
+/** Splits protobuf messages into their fields. The library protobufjs isn't used for this, because it would make up a fifth of the web UI's bundle. */
 import { integerJson } from "../json/json";
 
 export const WIRE_TYPE = { varint: 0, fixed64: 1, lengthDelimited: 2, fixed32: 5 } as const;
@@ -11,6 +8,7 @@ export interface ProtobufField {
   readonly wireType: number;
   /** Where the field's tag begins in its message. */
   readonly start: number;
+  /** The offset in the message just after the field. */
   readonly end: number;
   /** The field without its tag and length. It shares the message's memory. */
   readonly bytes: Uint8Array;
@@ -30,7 +28,7 @@ export function protobufFields(message: Uint8Array): ProtobufField[] | undefined
   for (let start = 0; start < message.length;) {
     let valueStart = varintEnd(message, start);
     const tag = readVarintAsNumber(message, start, valueStart);
-    const number = Math.floor(tag / 8);
+    const fieldNumber = Math.floor(tag / 8);
     const wireType = tag % 8;
     let end = Infinity;
     if (wireType === WIRE_TYPE.varint) end = varintEnd(message, valueStart);
@@ -41,8 +39,8 @@ export function protobufFields(message: Uint8Array): ProtobufField[] | undefined
       valueStart = varintEnd(message, lengthStart);
       end = valueStart + readVarintAsNumber(message, lengthStart, valueStart);
     }
-    if (end > message.length || number < 1 || number > FIELD_NUMBER_MAX) return undefined;
-    fields.push({ number, wireType, start, end, bytes: message.subarray(valueStart, end) });
+    if (end > message.length || fieldNumber < 1 || fieldNumber > FIELD_NUMBER_MAX) return undefined;
+    fields.push({ number: fieldNumber, wireType, start, end, bytes: message.subarray(valueStart, end) });
     start = end;
   }
   return fields;

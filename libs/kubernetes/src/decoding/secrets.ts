@@ -7,10 +7,7 @@ import { parseRegistryKey } from "../schema/registry-key";
 export type PropertyPath = readonly string[];
 
 const REDACTED_PLACEHOLDER = "(hidden)";
-/**
- * The properties of a Secret that may be shown. All others are hidden, so a property that the schema lacks is
- * safe too.
- */
+/** The properties of a Kubernetes Secret that may be shown. All other properties are hidden, so an unknown property can't leak secret data. */
 const PUBLIC_PROPERTIES: ReadonlySet<string> = new Set([
   "apiVersion",
   "kind",
@@ -18,15 +15,9 @@ const PUBLIC_PROPERTIES: ReadonlySet<string> = new Set([
   "type",
   "immutable",
 ]);
-/**
- * The annotations in which kubectl, kapp, Rancher, OpenShift and others keep a copy of the object or of its
- * data.
- */
+/** Matches the names of annotations in which tools keep a copy of an object or of its data. kubectl, kapp, Rancher and OpenShift are such tools. */
 const COPY_ANNOTATION_NAME = /applied|original|secret\.value/i;
-/**
- * Matches an annotation value that may be a copy of a Secret: a JSON or YAML manifest, or gzip or zip in
- * base64. Such a copy may contain data that the Secret no longer has.
- */
+/** Matches an annotation value that may be a copy of a Secret: a JSON or YAML manifest, or gzip or zip in base64. Searching for the Secret's current data isn't enough, because the copy may contain older data. */
 const COPY_ANNOTATION_VALUE = /\b(?:data|stringData)\\*["']?\s*:|^H4sI|^UEsDB/;
 
 /** Returns true for the key of a Secret. If the value of such a key can't be decoded, all of it is hidden. */
@@ -53,11 +44,11 @@ export function secretPaths(versions: readonly JsonObject[]): PropertyPath[] {
     }
   }
   secretTexts.delete("");
-  const encodings = [...secretTexts];
+  const secretTextList = [...secretTexts];
   const mayRepeatSecret = (value: Json): boolean =>
     typeof value !== "string" ||
     COPY_ANNOTATION_VALUE.test(value) ||
-    encodings.some((text) => value.includes(text));
+    secretTextList.some((text) => value.includes(text));
   for (const version of versions)
     for (const [name, value] of Object.entries(objectAt(version, "metadata", "annotations") ?? {}))
       if (COPY_ANNOTATION_NAME.test(name) || mayRepeatSecret(value))

@@ -37,7 +37,7 @@ export function decodeBase64Text(base64: string): string | undefined {
   }
 }
 
-/** Returns true if the bytes begin with `prefix`, which has one character for each byte. */
+/** Returns true if the bytes begin with `prefix`. Each character code of `prefix` stands for one byte. */
 export function startsWith(bytes: Uint8Array, prefix: string): boolean {
   for (let index = 0; index < prefix.length; index += 1)
     if (bytes[index] !== prefix.charCodeAt(index)) return false;

@@ -53,6 +53,7 @@ export function setProperty(object: Record<string, Json>, name: string, value: J
   else Object.defineProperty(object, name, { value, enumerable: true, writable: true, configurable: true });
 }
 
+/** Converts an integer to a `number` if that is exact. Otherwise it stays a `bigint`. */
 export function integerJson(integer: bigint): number | bigint {
   return Number.isSafeInteger(Number(integer)) ? Number(integer) : integer;
 }

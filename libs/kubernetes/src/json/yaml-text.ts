@@ -29,9 +29,9 @@ function appendYamlLines(json: Json, firstLinePrefix: string, indent: string, li
       const value = json[name]!;
       const label = `${index === 0 ? firstLinePrefix : indent}${scalarText(name)}:`;
       const childIndent = isList(value) ? indent : `${indent}  `;
-      const hasOwnLines = typeof value === "object" && value !== null && Object.keys(value).length > 0;
-      if (hasOwnLines) lines.push(label);
-      appendYamlLines(value, hasOwnLines ? childIndent : `${label} `, childIndent, lines);
+      const startsOnNextLine = typeof value === "object" && value !== null && Object.keys(value).length > 0;
+      if (startsOnNextLine) lines.push(label);
+      appendYamlLines(value, startsOnNextLine ? childIndent : `${label} `, childIndent, lines);
     }
   } else if (typeof json === "string" && indent !== "" && fitsBlockScalar(json)) {
     lines.push(`${firstLinePrefix}${json.endsWith("\n") ? "|" : "|-"}`);

@@ -10,7 +10,7 @@ export const REGISTRY_PREFIX = "/registry/";
 export interface RegistryKey {
   /** The start of all keys of the API server. It ends with a slash. */
   readonly prefix: string;
-  /** The API group. Only the keys of custom resources, of their definitions and of APIServices contain it. */
+  /** The API group, if the key contains one. Only the keys of custom resources, CustomResourceDefinitions and APIServices do. */
   readonly group: string | undefined;
   /** The resource as it appears in the key, such as `pods`, `ingress` or `services/specs`. */
   readonly resource: string;
@@ -35,7 +35,7 @@ const JSON_KINDS = [
   "apiregistration.k8s.io/v1 APIService",
 ];
 
-/** The short names that kubectl knows. */
+/** kubectl's abbreviations for kinds, as a comma-separated list of `ABBREVIATION KIND`. */
 const SHORT_NAMES =
   "cj CronJob,cm ConfigMap,crd CustomResourceDefinition,csr CertificateSigningRequest,deploy Deployment,ds DaemonSet,ep Endpoints," +
   "ev Event,hpa HorizontalPodAutoscaler,ing Ingress,limits LimitRange,netpol NetworkPolicy,no Node,ns Namespace,pc PriorityClass," +
@@ -87,10 +87,9 @@ export function storedResourceOf(apiVersion: string, kind: string): string | und
 }
 
 /**
- * Finds a built-in kind by a name that kubectl takes, such as `Deployment`, `deployments`, `deploy` or
- * `deployments.apps`.
+ * Finds a built-in kind by a name that kubectl accepts, such as `Deployment`, `deployments`, `deploy` or `deployments.apps`.
  *
- * @returns The kind, and the part of its keys that {@link storedResourceOf} gives.
+ * @returns The kind, and the path under which its objects are stored in keys, such as `deployments`.
  */
 export function builtInKindNamed(
   kubectlName: string,
@@ -106,7 +105,7 @@ export function builtInKindNamed(
   return undefined;
 }
 
-/** Returns the resource as the API and kubectl name it, such as `nodes` for `minions`. */
+/** Returns the resource name that the Kubernetes API and kubectl use. It can differ from the name in the key: `nodes` are stored under `minions`. */
 export function apiResourceOf(key: RegistryKey): string {
   const kind = builtInKindOf(key);
   return kind === undefined ? key.resource : pluralOf(kind);

@@ -16,9 +16,11 @@ export interface FieldSchema {
   readonly shape: "single" | "list" | "map";
   /** A scalar such as `string` or `quantity`, or the name of a message. */
   readonly type: string;
-  /** The properties that identify an item of a list. */
+  /** For a list: its Kubernetes merge keys, the properties that identify an item. */
   readonly mergeKeys: readonly string[];
+  /** True if JSON leaves the field out when it has its zero value. */
   readonly omitsZero: boolean;
+  /** True if JSON shows `null` when the field is missing. */
   readonly isNullIfMissing: boolean;
 }
 
@@ -60,15 +62,15 @@ export function fieldNumberOf(apiVersion: string, kind: string, name: string): n
 
 export function parseFields(row: string): MessageSchema {
   const fields = new Map<number, FieldSchema>();
-  for (const [, number, name, shape, mergeKeys, type, flag] of row.matchAll(FIELD_DEFINITION))
+  for (const [, number, name, shape, mergeKeys, type, typeSuffix] of row.matchAll(FIELD_DEFINITION))
     fields.set(Number(number), {
       number: Number(number),
       name: name === "-" ? undefined : name,
       shape: shape === undefined ? "single" : shape === "{}" ? "map" : "list",
       type: type!,
       mergeKeys: mergeKeys ? mergeKeys.split("+") : [],
-      omitsZero: flag === "?",
-      isNullIfMissing: flag === "!",
+      omitsZero: typeSuffix === "?",
+      isNullIfMissing: typeSuffix === "!",
     });
   return fields;
 }

@@ -25,28 +25,23 @@ import type { StartInput, RunningMember } from "../inputs";
 import { lastListenedUrls, type Observations, type AddressAnnouncement } from "../observations";
 import { vacatedUrls, withAddresses, type Identity, type MemberRecord, type VacatedAddress } from "../record";
 
-/**
- * The maximum number of former peer URLs ("vacated addresses") that a member remembers. A member that gets a
- * new address at each start keeps the oldest ones, because the member list most likely still has those.
- */
-const VACATED_MAX = 8;
+/** The maximum number of former peer URLs ("vacated addresses") that a member remembers. At this limit, the oldest URLs are kept and newer ones are not recorded, because the member list most likely still has the oldest. This matters for a member that gets a new address at each start. */
+const VACATED_URLS_MAX = 8;
 
 /**
  * Returns the member record with an updated list of the peer URLs that this member has moved away from.
  * Returns `undefined` if the list needs no change. A starting member must write the new record before it
  * connects to any peer.
  */
-export function recordAfterMove(input: StartInput, identity: Identity): MemberRecord | undefined {
-  const { record } = input.directory;
+export function recordAfterMove(startInput: StartInput, identity: Identity): MemberRecord | undefined {
+  const { record } = startInput.directory;
   const { vacated = [] } = record.addresses;
-  const knownVacated = vacatedUrls(record.addresses);
-  // The member has moved back to an address that it had left, so the list of vacated addresses is cleared.
-  // Otherwise, if all members moved back, each would find a peer at a vacated address and conclude that it is
-  // itself a clone.
-  if (input.flags.peerUrls.some((url) => knownVacated.includes(url)))
+  const knownVacatedUrls = vacatedUrls(record.addresses);
+  // The member has moved back to an address that it had left, so its list of vacated (former) addresses is cleared. Without this, if all members moved back, each would find a peer running at a vacated address. Each would then wrongly conclude that it is a clone, started from a copied disk.
+  if (startInput.flags.peerUrls.some((url) => knownVacatedUrls.includes(url)))
     return withAddresses(record, { vacated: undefined });
-  const newlyVacated = abandonedPeerUrls(input, identity).filter((url) => !knownVacated.includes(url));
-  if (newlyVacated.length === 0 || vacated.length >= VACATED_MAX) return undefined;
+  const newlyVacated = abandonedPeerUrls(startInput, identity).filter((url) => !knownVacatedUrls.includes(url));
+  if (newlyVacated.length === 0 || vacated.length >= VACATED_URLS_MAX) return undefined;
   const { memberId } = identity;
   return withAddresses(record, { vacated: [...vacated, ...newlyVacated.map((url) => ({ memberId, url }))] });
 }
@@ -55,18 +50,14 @@ export function recordAfterMove(input: StartInput, identity: Identity): MemberRe
  * Returns the peer URLs that the member had at its last start and no longer has. URLs that now belong to a
  * peer are left out.
  */
-export function abandonedPeerUrls(input: StartInput, { peers }: Identity): string[] {
-  const { peerUrls } = input.flags;
-  // This member now runs at the address of one of its peers. The other members will dial that address in any
-  // case, so recording a move would not keep them away.
+export function abandonedPeerUrls(startInput: StartInput, { peers }: Identity): string[] {
+  const { peerUrls } = startInput.flags;
+  // This member now runs at an address that belonged to one of its peers. No move is recorded then. A recorded move is meant to keep clusters apart, but the other members dial this address in any case.
   if (peerUrls.some((url) => peers.includes(url))) return [];
-  return lastListenedUrls(input).filter((url) => !peerUrls.includes(url) && !peers.includes(url));
+  return lastListenedUrls(startInput).filter((url) => !peerUrls.includes(url) && !peers.includes(url));
 }
 
-/**
- * Returns the vacated addresses (peer URLs that members have moved away from) that a running member must
- * still remember. They can be forgotten once the member list has every member's current address.
- */
+/** Returns the vacated addresses (peer URLs that members have moved away from) that a running member must still remember. An address is forgotten once it is in use again. It is also forgotten once the member list has every member's current address, unless the flags still name it. */
 export function stillVacated(
   { memberId, flags, members, record }: RunningMember,
   { peers, selfUrls }: Pick<Observations, "peers" | "selfUrls">,
@@ -83,20 +74,17 @@ export function stillVacated(
         (member) => member.sender === id && member.peerUrls?.some((url) => peerUrls.includes(url)),
       ),
     );
-  const isReassigned = (vacated: VacatedAddress): boolean =>
+  const belongsToOtherMemberNow = (vacated: VacatedAddress): boolean =>
     members.some(({ id, peerUrls }) => id !== vacated.memberId && peerUrls.includes(vacated.url));
   return mergeVacated(announcements).filter(
     (vacated) =>
       !urlsInUse.includes(vacated.url) &&
-      !isReassigned(vacated) &&
+      !belongsToOtherMemberNow(vacated) &&
       (!isMemberListCurrent || flags.seedPeerUrls.includes(vacated.url)),
   );
 }
 
-/**
- * Merges the lists of vacated addresses (peer URLs that members have moved away from) that several members
- * announce. If the moved member has sent an announcement itself, what others say about its moves is ignored.
- */
+/** Merges the lists of vacated addresses (peer URLs that members have moved away from) that several members announce. A member's own announcement is authoritative for its moves. What other members say about those moves counts only if that member has announced nothing. */
 export function mergeVacated(announcements: readonly AddressAnnouncement[]): VacatedAddress[] {
   const reportedAddresses = announcements.flatMap(({ sender, vacated = [] }) =>
     vacated.filter(

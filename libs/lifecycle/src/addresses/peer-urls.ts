@@ -41,11 +41,9 @@ export function membersToDial<Member extends MemberListEntry>(
 }
 
 /**
- * Returns two lists for the member from which a recovery creates the new cluster. `peerUrls` are that
- * member's own URLs, and `formerPeers` are the URLs of the former members, which it keeps dialing.
+ * Returns the URLs that a member needs after a recovery has created a new cluster from its data. `peerUrls` are the member's own URLs. `formerPeers` are the URLs of the old cluster's other members, which it keeps dialing.
  *
- * Addresses that members have moved away from are left out of both lists. If the data are a clone, the
- * original cluster runs at those addresses, and must not be told that it has been replaced.
+ * Both lists leave out addresses that members have moved away from. If the data were copied from another cluster's disk, that original cluster runs at those addresses. It must not be told that it has been replaced.
  *
  * @param ownUrls The member's addresses in the member list.
  * @param listedUrls All addresses in the member list.
@@ -61,18 +59,10 @@ export function urlsAfterRecovery(
   return { peerUrls, formerPeers: [...allUrls].filter((url) => ![...peerUrls, ...vacated].includes(url)) };
 }
 
-/**
- * Matches the default and wildcard peer URLs, which a member advertises if the operator forces a new cluster
- * without the usual flags.
- */
+/** Matches the default peer URL and wildcard peer URLs. A member advertises such a URL if the operator runs `--force-new-cluster` without the member's usual URL flags. */
 const PLACEHOLDER_URL = /\/\/(?:localhost:2380$|0\.0\.0\.0:|\[::\]:)/;
 
-/**
- * Whether `--force-new-cluster` replaces the member's peer URLs in the member list with its current ones. As
- * in etcd, it usually doesn't. But new members dial the listed address. That address belongs to another
- * machine if the data are a renamed clone, or were swapped with the data of another member. In these two
- * cases the URLs are replaced.
- */
+/** Whether `--force-new-cluster` replaces the member's peer URLs in the member list with its current ones. Usually the listed URLs stay, as in etcd. They are replaced in two cases: the data are a copy that now runs under another name, or the data were swapped with another member's. The listed URLs then belong to another machine, which new members would dial by mistake. */
 export function forceReplacesPeerUrls(
   self: MemberListEntry,
   members: readonly MemberListEntry[],

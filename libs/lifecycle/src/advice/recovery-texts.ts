@@ -10,10 +10,7 @@ import {
 } from "../recovery";
 import { revisionRangeText } from "./remedy";
 
-/**
- * Returns a text that says how old the newest write in a member's data or a backup is. The time of the last
- * heartbeat can't stand in for that, because a lagging member still gets its leader's heartbeats.
- */
+/** Returns a text that says how old the newest write in a member's data or in a backup is. The age of the last heartbeat would be misleading, because a member that lags behind still gets heartbeats. */
 export function ageText(writtenAt: number | undefined, now: number): string {
   if (writtenAt === undefined) return "the time of its newest write is unknown";
   const seconds = Math.max(0, Math.round((now - writtenAt) / 1000));
@@ -30,10 +27,7 @@ function formatAge(seconds: number): string {
 export const RECOVERY_EFFECTS_TEXT =
   "All earlier revisions count as compacted, so watchers and caches read anew. Leases can't be renewed, and run out. Users must log in again.";
 
-/**
- * The message for each reason why a member drops a recovery intent (the stored instruction to carry out a
- * recovery) without carrying it out.
- */
+/** Texts that explain why a member did not carry out a requested recovery, by reason. (`quorate recover` stores its request as a "recovery intent", which the member may have to drop.) */
 export const OBSTACLE_TEXTS: Readonly<Record<IntentObstacle, string>> = {
   unreadable: "its data can't be used",
   "other-cluster": "its data belong to another cluster now",
@@ -43,6 +37,7 @@ export const OBSTACLE_TEXTS: Readonly<Record<IntentObstacle, string>> = {
   late: `it was ordered more than ${FAILOVER_INTENT_TTL_MS / 1000} s ago`,
 };
 
+/** Formats the evidence that a cluster still works: it has a leader, or a majority of its voters runs. */
 export function signOfLifeText(sign: SignOfLife): string {
   return sign.kind === "leader"
     ? `${sign.seenBy} has a leader`
@@ -60,8 +55,7 @@ export function lossLines(report: LossReport): string[] {
     alternatives,
     restartableVoters,
   } = report;
-  // The chosen data may come from a deposed leader. The next leader then reused the uncommitted revision
-  // numbers for other, acknowledged writes. So the report counts from the last committed revision.
+  // The report counts possible losses from the last committed revision of the chosen replica, and not from its last revision. That replica may be a deposed leader with uncommitted revisions. The next leader may have reused those revision numbers for other writes, which were acknowledged.
   const committedRevision = chosen.committed?.revision ?? chosen.revision;
   return [
     ...lostWrites.map(lostWritesText),
@@ -78,6 +72,7 @@ export function lossLines(report: LossReport): string[] {
   ].filter((line) => line !== false);
 }
 
+/** Returns the lines that say what would be lost if the recovery used another replica. */
 function alternativeLines({ chosen: { name }, lost: lostWrites, lacksAnyWrites }: Alternative): string[] {
   return lostWrites.length === 0
     ? [

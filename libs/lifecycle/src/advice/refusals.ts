@@ -5,6 +5,7 @@ import { remedyText, type Remedy } from "./remedy";
 import { retirementText, unusableDataText, type UnusableDataReason } from "./unusable-data";
 import { copiesText, joinProblemsText, type UrlProblem } from "./waits";
 
+/** The leader's negative response to a member's request to join. */
 export type LeaderRefusal = Extract<AdmissionVerdict, { kind: "refused" | "expired" }>;
 
 type LastBackup = NonNullable<ListedBackups["last"]>;
@@ -19,14 +20,14 @@ export type RefusalReason =
       readonly kind: "move-unlisted" | "move-unconfirmed";
       /** The peer URLs that the member had at its last start. */
       readonly from: readonly string[];
+      /** The id of the member that has moved. */
       readonly movedId: bigint;
     }
   | { readonly kind: "force-needs-data" }
   | { readonly kind: "needs-initial-backup" }
   | { readonly kind: "has-backups"; readonly last: LastBackup }
   | OldInitialBackup
-  // Problems that make it unsafe to vote with the data. `memberId` is the id that the member must not use
-  // again.
+  // Problems that make it unsafe for the member to vote with its data. Where present, `memberId` is the id that the member must not use again.
   | { readonly kind: "corrupt" | "force-needs-whole-data"; readonly explanation: string }
   | { readonly kind: "retired"; readonly retirement: Retired; readonly memberId: bigint }
   | { readonly kind: "log-lost"; readonly memberId: bigint | undefined }
@@ -63,19 +64,19 @@ export interface RefusalDescription {
 /**
  * Returns the error code, the message and the remedy for a refused start.
  *
- * @param path The raft-node's directory.
+ * @param raftNodeDir The raft-node's directory.
  */
-export function describeRefusal(reason: RefusalReason, flags: Flags, path: string): RefusalDescription {
-  const text = refusalText(reason, flags, path);
+export function describeRefusal(reason: RefusalReason, flags: Flags, raftNodeDir: string): RefusalDescription {
+  const text = refusalText(reason, flags, raftNodeDir);
   const remedy = chooseRemedy(reason, flags);
   return {
-    code: ERROR_CODES[reason.kind] ?? "member-identity",
+    code: ERROR_CODE_BY_REFUSAL[reason.kind] ?? "member-identity",
     text: remedy === undefined ? text : `${text} ${remedyText(remedy)}`,
     remedy,
   };
 }
 
-const ERROR_CODES: Partial<Record<RefusalReason["kind"], RefusalDescription["code"]>> = {
+const ERROR_CODE_BY_REFUSAL: Partial<Record<RefusalReason["kind"], RefusalDescription["code"]>> = {
   "clone-of-running-member": "member-claimed",
   "move-unconfirmed": "join-unanswered",
   corrupt: "fenced",
@@ -94,44 +95,44 @@ function chooseRemedy(reason: RefusalReason, { name, peerUrls }: Flags): Remedy 
   return memberId === undefined ? undefined : { kind: "replace-member", name, peerUrls, id: hexId(memberId) };
 }
 
-function refusalText(reason: RefusalReason, flags: Flags, path: string): string {
-  const { name, peerUrls, explicitCluster: token } = flags;
-  const clusterFlag = flags.isSeparateNode ? "--cluster" : "--initial-cluster-token";
+function refusalText(reason: RefusalReason, flags: Flags, raftNodeDir: string): string {
+  const { name, peerUrls, explicitCluster: clusterToken } = flags;
+  const clusterNameFlag = flags.isSeparateNode ? "--cluster" : "--initial-cluster-token";
   const withinTimeoutText = `within ${flags.joinWaitMs / 1000} s (--broker-wait-ms)`;
-  const emptyDirectoryText = `Cannot start ${name} as a member of an existing cluster: ${path} is empty. A member that lost its directory must not come back under its id`;
+  const emptyDirectoryText = `Cannot start ${name} as a member of an existing cluster: ${raftNodeDir} is empty. A member that lost its directory must not come back under its id`;
   switch (reason.kind) {
     case "half-restored":
-      return `Cannot start from ${path}: a restore into it was interrupted, so it holds only a part of the backup. Empty it and restore again.`;
+      return `Cannot start from ${raftNodeDir}: a restore into it was interrupted, so it holds only a part of the backup. Empty it and restore again.`;
     case "half-taken-over":
       return (
-        `Cannot start ${name}: a takeover into ${path} did not finish, so it holds only a part of the data of etcd. Start ` +
+        `Cannot start ${name}: a takeover into ${raftNodeDir} did not finish, so it holds only a part of the data of etcd. Start ` +
         "`quorate member` on the data directory of etcd again."
       );
     case "other-files":
-      return `Cannot use ${path}: it holds other files, but no member. Choose an empty directory, or the directory of a member.`;
+      return `Cannot use ${raftNodeDir}: it holds other files, but no member. Choose an empty directory, or the directory of a member.`;
     case "other-cluster-name":
-      return `${path} belongs to a member of the cluster ${reason.stored}, not of ${flags.cluster} (${clusterFlag}).`;
+      return `${raftNodeDir} belongs to a member of the cluster ${reason.stored}, not of ${flags.cluster} (${clusterNameFlag}).`;
     case "clone-of-running-member":
       return (
-        `Member ${reason.name} is already running at ${reason.url}, and ${path} is a copy of its data. If this process is meant ` +
+        `Member ${reason.name} is already running at ${reason.url}, and ${raftNodeDir} is a copy of its data. If this process is meant ` +
         "to take its place, stop that one first. For one more member, start with an empty directory and another --name. " +
         remedyText({ kind: "separate-copy" })
       );
     case "move-unlisted":
     case "move-unconfirmed": {
-      const why =
+      const reasonText =
         reason.kind === "move-unlisted"
           ? "the member list doesn't have the new address"
           : `no leader has confirmed the new address ${withinTimeoutText}`;
       return (
-        `Cannot start ${name} at ${peerUrls.join()}: its data last ran at ${reason.from.join()}, and ${why}. If the member has moved, run ` +
+        `Cannot start ${name} at ${peerUrls.join()}: its data last ran at ${reason.from.join()}, and ${reasonText}. If the member has moved, run ` +
         `\`etcdctl member update ${hexId(reason.movedId)} --peer-urls=${peerUrls.join()}\` and start it again. If the cluster has no quorum, ` +
         `or no longer lists this member, start it with \`--moved-from ${reason.from[0]}\`. Never do so with a copy of a member. ` +
         remedyText({ kind: "separate-copy" })
       );
     }
     case "force-needs-data":
-      return `--force-new-cluster needs a member that has run before, and ${path} is empty: there is no member in it. Leave the flag out. If the member has lost its data, add --auto-heal: it then replaces itself.`;
+      return `--force-new-cluster needs a member that has run before, and ${raftNodeDir} is empty: there is no member in it. Leave the flag out. If the member has lost its data, add --auto-heal: it then replaces itself.`;
     case "needs-initial-backup":
       return (
         `Cannot start ${name}: its cluster begins with a backup, which this member has not restored yet. Give it the same ` +
@@ -168,17 +169,17 @@ function refusalText(reason: RefusalReason, flags: Flags, path: string): string 
     case "force-needs-whole-data":
       return `Cannot start: --force-new-cluster can't use corrupt data. Leave the flag out. ${reason.explanation}`;
     case "retired": {
-      const howToRead = reason.retirement.extraWrites
-        ? ` ${remedyText({ kind: "read-kept-writes", path })}`
+      const howToReadLostWrites = reason.retirement.extraWrites
+        ? ` ${remedyText({ kind: "read-kept-writes", path: raftNodeDir })}`
         : "";
       return (
-        `Cannot start ${name}: ${retirementText(reason.retirement)}. Its data are kept as they are.${howToRead} It must not come back under its id. ` +
+        `Cannot start ${name}: ${retirementText(reason.retirement)}. Its data are kept as they are.${howToReadLostWrites} It must not come back under its id. ` +
         "If the majority is lost for good, use `quorate recover`. The following advice needs a majority."
       );
     }
     case "log-lost":
       return (
-        `Cannot start ${name}: ${path} belongs to a member, but its log in raft/ is gone. Keep what is left: if no ` +
+        `Cannot start ${name}: ${raftNodeDir} belongs to a member, but its log in raft/ is gone. Keep what is left: if no ` +
         "other member has the data, it may be the only copy. It must not come back under its id."
       );
     case "emptied":
@@ -200,18 +201,17 @@ function refusalText(reason: RefusalReason, flags: Flags, path: string): string 
       return `Cannot start ${name} without data: ${reason.verdict.why}.`;
     case "rejoin-refused":
       return `Cannot join the recovered cluster: ${reason.verdict.why}. The former data are kept. To join as a new member, move its data directory away first.`;
-    // The usual explanation of a corruption advises the operator to let the member heal (replace itself). The
-    // leader has just refused that, so this message leaves the explanation out.
+    // This message leaves out the usual explanation of a corruption. That explanation advises letting the member heal (replace itself), which the leader has just refused.
     case "healing-refused":
       return `Cannot heal: ${reason.verdict.why}. Its data are kept: ${unusableDataText(reason.dataProblem)}. Keep this directory until the cluster is whole: it may hold the only copy of the newest writes.`;
     case "join-refused":
-      return `--join ${joinProblemsText({ ...reason, token })}.`;
+      return `--join ${joinProblemsText({ ...reason, token: clusterToken })}.`;
     case "join-unanswered":
-      return `no member of --join has answered ${withinTimeoutText}. ${joinProblemsText({ ...reason, token })}. Give --join the peer URL of a member that runs.`;
+      return `no member of --join has answered ${withinTimeoutText}. ${joinProblemsText({ ...reason, token: clusterToken })}. Give --join the peer URL of a member that runs.`;
     case "brokers-unanswered":
       return (
         `no member of the cluster ${flags.cluster} has answered at the brokers ${withinTimeoutText}. ` +
-        `With --nats-url, --join needs the ${clusterFlag} of the others, and a user of their account.`
+        `With --nats-url, --join needs the ${clusterNameFlag} of the others, and a user of their account.`
       );
     case "voters-began-other-cluster":
       return (

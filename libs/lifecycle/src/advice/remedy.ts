@@ -9,13 +9,13 @@ export interface MemberLocation {
 
 /** Returns the remedy for a conflict with another cluster of the same name. */
 export function remedyFor(
-  { twin: cloneRole, split: splitBrainState, restorePoints }: OtherCluster,
+  { twin: originalOrCopy, split: splitBrainState, restorePoints }: OtherCluster,
   location?: MemberLocation,
 ): Remedy {
   if (restorePoints !== undefined) return { kind: "choose-restore" };
   if (splitBrainState !== undefined)
     return splitBrainState === "cancelling" ? { kind: "await-cancel" } : { kind: "keep-side", at: location };
-  return { kind: cloneRole === undefined ? "choose-cluster" : "separate-copy" };
+  return { kind: originalOrCopy === undefined ? "choose-cluster" : "separate-copy" };
 }
 
 /** Describes the conflict with another cluster, for the log, the health pages and `quorate doctor`. */
@@ -24,7 +24,7 @@ export function otherClusterText(otherCluster: OtherCluster): string {
     url,
     isSuccessor,
     isUnrelated,
-    twin: cloneRole,
+    twin: originalOrCopy,
     split: splitBrainState,
     restorePoints,
   } = otherCluster;
@@ -36,9 +36,9 @@ export function otherClusterText(otherCluster: OtherCluster): string {
     return `split brain: the cluster that this one has replaced still runs at ${url}, with writes that nobody has given up. Only this side serves`;
   if (splitBrainState === "cancelling")
     return `a recovery has replaced this cluster by the one at ${url}, but this one has taken writes since, and goes on`;
-  if (cloneRole === "original")
+  if (originalOrCopy === "original")
     return `this cluster runs on a copy of the data of the one at ${url}, and keeps away from it`;
-  if (cloneRole === "copy")
+  if (originalOrCopy === "copy")
     return "a copy of this cluster's data runs at other addresses, and keeps away from this cluster";
   if (isSuccessor)
     return `quorate recover has replaced this cluster by the one at ${url}, but this one has had a leader since`;
@@ -52,10 +52,7 @@ function restoredSideText({ members, revision, clusterId }: RestoredSide): strin
   return `${members.join(", ")}: ${restorePointText} (cluster ${clusterId})`;
 }
 
-/**
- * Writes that a member had and its cluster lacks. The member has quarantined its old data: it has moved them
- * to the directory `path`, where an operator can still read these writes.
- */
+/** Describes writes that a member had but its cluster lacks. They are in the member's old data, which the member has quarantined: moved to the directory `path`. An operator can still read the writes there. */
 export interface KeptWrites {
   readonly path: string;
   /** The first revision that the cluster may lack. `undefined`: it is unknown. */
@@ -76,15 +73,12 @@ export interface KeptWrites {
 export type Remedy =
   /** Start these members: they are unresponsive, and the cluster needs them. */
   | { readonly kind: "start"; readonly members: readonly string[] }
-  /**
-   * Restore the quorum. No majority is reachable from here, though one may still run behind a network
-   * partition.
-   */
+  /** Restore the quorum. The reporting member can't reach a majority of the voters, though a majority may still run behind a network partition. */
   | {
       readonly kind: "restore-majority";
-      /** The unresponsive voters. Missing if this member has no data, or if nobody could name them. */
+      /** The names of the unresponsive voters. Missing if they are unknown, for example because this member has no data. */
       readonly silent?: readonly string[] | undefined;
-      /** The most up-to-date member that responds, on whose machine the recovery should run. */
+      /** Where the recovery should run: at the most up-to-date member that responds. */
       readonly at?: MemberLocation | undefined;
       /** The site to fail over to. Set if standbys respond. */
       readonly standbySite?: string | undefined;
@@ -94,18 +88,11 @@ export type Remedy =
    * the split brain.
    */
   | { readonly kind: "keep-side"; readonly at?: MemberLocation | undefined }
-  /**
-   * Just wait. The cluster that a recovery created has taken no write, so its members return to this cluster
-   * by themselves.
-   */
+  /** Just wait. A recovery has created a new cluster to replace this one, but the new cluster has taken no write. So its members cancel the recovery, and return to this cluster by themselves. */
   | { readonly kind: "await-cancel" }
-  /**
-   * Start these initial members, because the initial members that already run wait for them before they
-   * bootstrap the cluster. `mayLeaveOut` is true if the process supports the flag
-   * `--initial-cluster-without`.
-   */
+  /** Start the named initial members. The other initial members wait for them before they bootstrap the cluster. `mayLeaveOut` is true if the process supports `--initial-cluster-without`, the flag that bootstraps without some initial members. */
   | { readonly kind: "start-founders"; readonly members: readonly string[]; readonly mayLeaveOut: boolean }
-  /** Replace the member, which must not come back under its id. `id` is in hexadecimal. */
+  /** Replace the member with a new one, because it must not rejoin under its old id. `id` is that old id, in hexadecimal. */
   | {
       readonly kind: "replace-member";
       readonly name: string;
@@ -118,17 +105,14 @@ export type Remedy =
   | { readonly kind: "choose-cluster" }
   /** Choose one restore point, because members were restored to different ones. */
   | { readonly kind: "choose-restore" }
-  /** Start these members, which a restored member needs for its first majority. */
+  /** Start the named members. A member that was restored from a backup needs them to form its first majority. */
   | { readonly kind: "start-after-restore"; readonly members: readonly string[] }
   /**
    * Turn a clone (a cluster started from copied disks) into an independent cluster. So far the clone runs
    * beside its original, with the same ids.
    */
   | { readonly kind: "separate-copy" }
-  /**
-   * Choose between this member's data and the cluster that the other voters run. This member's own cluster
-   * can never have a majority again.
-   */
+  /** Choose which data to keep: this member's, or those of a different cluster that the other voters have started. Without those voters, this member's cluster can never have a majority again. */
   | { readonly kind: "choose-data" }
   /** Read the quarantined data in `path`, which have writes that the cluster lacks. */
   | { readonly kind: "read-kept-writes"; readonly path: string };
@@ -140,8 +124,7 @@ const HOW_TO_ADD_AGAIN =
 export function remedyText(remedy: Remedy): string {
   switch (remedy.kind) {
     case "start":
-      // A member that waits to replace its unusable data (healing) runs no raft-node yet. So it looks stopped
-      // although its process runs, which the second sentence covers.
+      // The second sentence of the text is for a member that only looks stopped. While a member waits to replace its unusable data (healing), its process runs, but its raft-node doesn't.
       return (
         `Start ${remedy.members.join(", ")}, or repair the network to ${remedy.members.length === 1 ? "it" : "them"}. ` +
         "A member that runs already says in its log what it waits for."
@@ -236,10 +219,7 @@ interface MemberToAdd {
   readonly peerUrls: readonly string[];
 }
 
-/**
- * Returns the command-line tool that the advice should name. An operator who runs `quorate member` with
- * etcd's flags has etcdctl. But etcdctl can't add a raft-node, because a raft-node has no peer URL.
- */
+/** Returns the command-line tool that the advice names: etcdctl or quorate. A member with peer URLs is run with etcd's flags, so its operator has etcdctl. A separate raft-node has no peer URL, and etcdctl can't add such a member. */
 function adminToolFor({ peerUrls }: MemberToAdd): string {
   return peerUrls.length === 0 ? "quorate" : "etcdctl";
 }
@@ -248,10 +228,7 @@ function promotionText(member: MemberToAdd): string {
   return `give it a vote (\`${adminToolFor(member)} member promote\` with its new id)`;
 }
 
-/**
- * Returns the peer URLs under which a member is in the member list. A raft-node listens at no peer URL, but
- * `member add` needs a unique one, so it gets a placeholder.
- */
+/** Returns the peer URLs that the member list shows for a member. A separate raft-node has no peer URL, but `member add` needs a unique one. So such a raft-node gets a placeholder URL. */
 export function listedPeerUrls({ name, peerUrls }: MemberToAdd): readonly string[] {
   return peerUrls.length > 0 ? peerUrls : [`http://${name}:2380`];
 }

@@ -13,6 +13,7 @@ export function unusableDataText(dataProblem: UnusableDataReason): string {
   return dataProblem.kind === "corrupt" ? dataProblem.why : "its log is gone";
 }
 
+/** Says why a member's data are retired, which means that the member must never run with them again. */
 export function retirementText({ state, extraWrites }: Pick<Retired, "state" | "extraWrites">): string {
   if (state === "removed" && extraWrites === undefined)
     return "the cluster went on without this member, and has removed its id";

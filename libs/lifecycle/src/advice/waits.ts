@@ -15,14 +15,13 @@ export interface UrlProblem {
 
 /** What a starting member waits for. */
 export type WaitReason =
-  /**
-   * The named initial members have not responded yet. `mayLeaveOut` is true if the process supports the flag
-   * `--initial-cluster-without`.
-   */
+  /** The named initial members have not responded yet. `mayLeaveOut` is true if the process supports `--initial-cluster-without`, the flag that bootstraps without some initial members. */
   | { readonly kind: "founders-missing"; readonly names: readonly string[]; readonly mayLeaveOut: boolean }
   | {
       readonly kind: "cluster-has-run";
+      /** True if this member is known to have had data of the cluster. */
       readonly hasLostData: boolean;
+      /** The members that have the cluster's data. */
       readonly copies: readonly MemberWithData[];
     }
   | {
@@ -45,6 +44,7 @@ export type WaitReason =
   | {
       readonly kind: "join-silent";
       readonly problems: readonly UrlProblem[];
+      /** The cluster name that `--initial-cluster-token` asks for, if that flag is set. */
       readonly token: string | undefined;
     }
   | { readonly kind: "rejoin-silent"; readonly problems: readonly UrlProblem[] }
@@ -65,15 +65,12 @@ export type AdmissionDelay =
 export interface WaitDescription {
   readonly text: string;
   readonly remedy?: Remedy | undefined;
-  /**
-   * Whether this wait is normal at first. For example, initial members wait for each other, because they
-   * rarely start at the same moment.
-   */
+  /** Whether this wait is normal for a short time. For example, initial members wait for each other, because they rarely start at the same moment. */
   readonly isExpected?: boolean;
 }
 
-const RESTORE_MAJORITY: Remedy = { kind: "restore-majority" };
-const CHOOSE_CLUSTER: Remedy = { kind: "choose-cluster" };
+const RESTORE_MAJORITY_REMEDY: Remedy = { kind: "restore-majority" };
+const CHOOSE_CLUSTER_REMEDY: Remedy = { kind: "choose-cluster" };
 
 export function describeWait(reason: WaitReason): WaitDescription {
   switch (reason.kind) {
@@ -87,31 +84,31 @@ export function describeWait(reason: WaitReason): WaitDescription {
       const dataLocationText = reason.copies.length === 0 ? "" : `. They are on ${copiesText(reason.copies)}`;
       const dataStateText = reason.hasLostData ? "has lost its data" : "has none of its data";
       const text = `waiting for the cluster to serve: it has run, and this member ${dataStateText}${dataLocationText}`;
-      return { text, remedy: RESTORE_MAJORITY, isExpected: true };
+      return { text, remedy: RESTORE_MAJORITY_REMEDY, isExpected: true };
     }
     case "cluster-silent":
       return {
         text: `waiting for the cluster: no member of ${reason.cluster} with the id ${hexId(reason.clusterId)} answers`,
-        remedy: reason.seesOtherCluster ? CHOOSE_CLUSTER : RESTORE_MAJORITY,
+        remedy: reason.seesOtherCluster ? CHOOSE_CLUSTER_REMEDY : RESTORE_MAJORITY_REMEDY,
         isExpected: true,
       };
     case "node-id-unknown":
       return {
         text: `waiting for the cluster ${reason.cluster}, which knows the id of this member`,
-        remedy: RESTORE_MAJORITY,
+        remedy: RESTORE_MAJORITY_REMEDY,
         isExpected: true,
       };
     case "member-id-unknown":
       return {
         text: "waiting for the cluster, which knows the id of this member. With --nats-url, --initial-cluster-token must be that of the other members",
-        remedy: RESTORE_MAJORITY,
+        remedy: RESTORE_MAJORITY_REMEDY,
       };
     case "move-unconfirmed":
       return {
         text: `waiting for a leader to confirm this member's new address: its data last ran at ${reason.from.join()}`,
       };
     case "two-clusters":
-      return { text: "waiting: TWO CLUSTERS of this name run", remedy: CHOOSE_CLUSTER };
+      return { text: "waiting: TWO CLUSTERS of this name run", remedy: CHOOSE_CLUSTER_REMEDY };
     case "restored-apart":
       return {
         text: "waiting: the other members were restored to different points, which their logs name",
@@ -132,14 +129,14 @@ export function describeWait(reason: WaitReason): WaitDescription {
     case "initial-cluster-silent":
       return {
         text: `waiting for the cluster: no member of --initial-cluster answers. ${problemsText(reason.problems, "")}`,
-        remedy: RESTORE_MAJORITY,
+        remedy: RESTORE_MAJORITY_REMEDY,
       };
     case "join-silent":
       return { text: `waiting for the cluster: no member of --join answers. ${joinProblemsText(reason)}` };
     case "rejoin-silent":
       return {
         text: `waiting for the recovered cluster. ${problemsText(reason.problems, "it belongs to the cluster that was replaced")}`,
-        remedy: RESTORE_MAJORITY,
+        remedy: RESTORE_MAJORITY_REMEDY,
       };
     case "no-room":
       return { text: `healing waits: ${reason.problem}` };
@@ -152,7 +149,7 @@ export function describeWait(reason: WaitReason): WaitDescription {
       // If another cluster has a leader, it may have replaced the member's own cluster for good. The operator
       // must then choose between the two.
       const remedy =
-        delay.kind === "two-leaders" || delay.seesOtherLeader ? CHOOSE_CLUSTER : RESTORE_MAJORITY;
+        delay.kind === "two-leaders" || delay.seesOtherLeader ? CHOOSE_CLUSTER_REMEDY : RESTORE_MAJORITY_REMEDY;
       return { text: `healing waits: ${noLeaderText(delay)}${dataProblemText}`, remedy };
     }
   }
@@ -169,8 +166,8 @@ export function noLeaderText(noLeader: NoLeader): string {
 }
 
 /** Formats a list of the members that have the cluster's data, each with its revision and last Raft index. */
-export function copiesText(copies: readonly MemberWithData[]): string {
-  return copies
+export function copiesText(membersWithData: readonly MemberWithData[]): string {
+  return membersWithData
     .map(({ name, copy }) =>
       copy === undefined ? name : `${name} (revision ${copy.revision}, raft index ${copy.lastIndex})`,
     )

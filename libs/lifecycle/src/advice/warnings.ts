@@ -16,10 +16,7 @@ export type StartWarning =
     }
   | { readonly kind: "force-ignored"; readonly because: "repeated" | "joining" | "recovered" }
   | { readonly kind: "moved"; readonly from: readonly string[] }
-  /**
-   * `--initial-cluster-token` was ignored. `hasMoved` is true if the "moved" warning is logged too. That
-   * warning already has the advice for cloned data, so this one omits it.
-   */
+  /** `--initial-cluster-token` was ignored. This warning normally includes advice for data that were copied from another cluster. `hasMoved` is true if the "moved" warning is logged too and already gives that advice. */
   | { readonly kind: "token-ignored"; readonly cluster: string; readonly hasMoved: boolean };
 
 const WHY_FORCE_IS_IGNORED = {

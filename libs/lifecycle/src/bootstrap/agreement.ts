@@ -36,16 +36,16 @@ export interface BootstrapInput {
    * don't respond.
    */
   readonly without: readonly bigint[];
+  /** Whether this member was started with `--initial-backup`. */
   readonly hasInitialBackup?: boolean | undefined;
+  /** The other initial members, each with its response. */
   readonly others: readonly QueriedInitialMember[];
+  /** Derives the new cluster's id from the initial members' data directory ids, which are keyed by member id. */
   readonly deriveClusterId: (directories: ReadonlyMap<bigint, string>) => bigint;
 }
 
 export type BootstrapDecision =
-  /**
-   * Bootstrap the cluster. `isNew` is true if no initial member has begun yet, so that this member creates
-   * the bootstrap agreement.
-   */
+  /** Bootstrap the cluster. `agreement` has the cluster id and the initial members' data directory ids. `isNew` is true if this member is the first to bootstrap, and so has created the agreement. */
   | { readonly kind: "begin"; readonly agreement: BootstrapAgreement; readonly isNew: boolean }
   /**
    * Wait. `missing` names the initial members that have not responded. The list is empty if this member only
@@ -54,21 +54,17 @@ export type BootstrapDecision =
   | { readonly kind: "wait"; readonly missing: readonly string[] }
   | ({ readonly kind: "has-run" } & EarlierRun);
 
-/**
- * Decides whether an initial member with an empty disk may bootstrap the cluster. It may do so if all initial
- * members are empty, or if the others have already bootstrapped and their agreement lists this member's data
- * directory.
- */
+/** Decides whether an initial member with an empty disk may bootstrap the cluster. It may if all initial members are empty. It also may if others have already bootstrapped, and their stored agreement lists the id of this member's data directory. */
 export function decideBootstrap(input: BootstrapInput): BootstrapDecision {
   const { self: ownMemberId, directoryId, others: otherInitialMembers, deriveClusterId } = input;
   const startedMembers = otherInitialMembers.flatMap(({ name, response }) =>
     response?.kind === "begun" ? [{ name, ...response }] : [],
   );
-  const agreedDirectoryIds = startedMembers.map(({ agreement }) => agreement?.directories.get(ownMemberId));
-  const existingAgreement = startedMembers[agreedDirectoryIds.indexOf(directoryId)]?.agreement;
+  const ownDirectoryIdPerAgreement = startedMembers.map(({ agreement }) => agreement?.directories.get(ownMemberId));
+  const existingAgreement = startedMembers[ownDirectoryIdPerAgreement.indexOf(directoryId)]?.agreement;
   if (existingAgreement !== undefined) return { kind: "begin", agreement: existingAgreement, isNew: false };
   if (startedMembers.length > 0) {
-    const hasLostData = agreedDirectoryIds.some((agreedId) => agreedId !== undefined);
+    const hasLostData = ownDirectoryIdPerAgreement.some((agreedId) => agreedId !== undefined);
     return { kind: "has-run", hasLostData, copies: startedMembers.map(({ name, copy }) => ({ name, copy })) };
   }
 
@@ -84,8 +80,8 @@ export function decideBootstrap(input: BootstrapInput): BootstrapDecision {
   const directoryIdsByMember = new Map(
     respondingMembers.map((initialMember) => [initialMember.id, initialMember.directoryId]),
   );
-  const eligibleIds = respondingMembers.map(({ id }) => id).filter((id) => !allExcludedIds.has(id));
-  if (eligibleIds.some((id) => id < ownMemberId) || !eligibleIds.includes(ownMemberId))
+  const nonExcludedIds = respondingMembers.map(({ id }) => id).filter((id) => !allExcludedIds.has(id));
+  if (nonExcludedIds.some((id) => id < ownMemberId) || !nonExcludedIds.includes(ownMemberId))
     return { kind: "wait", missing: [] };
   const hasInitialBackup =
     respondingMembers.some((initialMember) => initialMember.hasInitialBackup) || undefined;

@@ -11,16 +11,16 @@ import { checkBackupTarget } from "./backup-target";
  * Returns the next step of an initial member with an empty data directory. The member bootstraps a cluster
  * only if every initial member is empty, and nothing shows that the cluster has run before.
  */
-export function bootstrap(input: StartInput): Step {
-  const { flags, directory, responses, randomIds } = input;
+export function bootstrap(startInput: StartInput): Step {
+  const { flags, directory, responses, randomIds } = startInput;
   const { record } = directory;
   const { directoryId, agreement } = record;
   const ownMemberId =
     flags.explicitIds?.memberId ?? flags.initialMembers.find(({ name }) => name === flags.name)!.id;
   if (directoryId === undefined) return write({ ...record, directoryId: randomIds.directoryId });
-  if (agreement !== undefined) return beginAsAgreed(input, ownMemberId, agreement);
-  const listenStep = awaitIncomingConnections(input);
-  if (listenStep !== undefined) return listenStep;
+  if (agreement !== undefined) return beginAsAgreed(startInput, ownMemberId, agreement);
+  const incomingWaitStep = awaitIncomingConnections(startInput);
+  if (incomingWaitStep !== undefined) return incomingWaitStep;
   if (responses.initialMembers === undefined) return ask({ about: "initialMembers", self: ownMemberId });
 
   const decision = decideBootstrap({
@@ -29,32 +29,29 @@ export function bootstrap(input: StartInput): Step {
     directoryId,
     others: responses.initialMembers,
   });
-  if (decision.kind === "begin" && !decision.isNew) return storeAgreement(input, decision.agreement);
+  if (decision.kind === "begin" && !decision.isNew) return storeAgreement(startInput, decision.agreement);
   const missingNames = decision.kind === "wait" ? decision.missing : [];
-  const backupStep = checkBackupTarget(flags, responses);
+  const backupCheckStep = checkBackupTarget(flags, responses);
   // Another initial member is about to create the bootstrap agreement, so this member waits for it.
-  if (decision.kind === "wait" && missingNames.length === 0 && backupStep === undefined) return wait();
-  // All initial members that respond may be empty although the cluster has data: replacement members, or
-  // members that joined later, may have the data. Their leader notices reveal them.
+  if (decision.kind === "wait" && missingNames.length === 0 && backupCheckStep === undefined) return wait();
+  // The cluster may have data even if all responding initial members are empty. Replacement members, or members that joined later, may hold the data. Such members are found by their leader notices (a running member's announcements of its term and leader).
   if (responses.notices === undefined) return ask({ about: "notices" });
   const earlierRun = findEarlierRun(
-    input,
+    startInput,
     ownMemberId,
     decision,
     responses.initialMembers,
     responses.notices,
   );
-  if (earlierRun !== undefined) return joinAsLateInitialMember(input, ownMemberId, earlierRun);
+  if (earlierRun !== undefined) return joinAsLateInitialMember(startInput, ownMemberId, earlierRun);
   if (missingNames.length > 0)
     return wait({
       kind: "founders-missing",
       names: missingNames,
       mayLeaveOut: flags.explicitIds === undefined,
     });
-  // A problem with the backup target is reported only after all initial members have responded. A missing
-  // initial member may have been restored from those backups, and would then need this member for its
-  // majority.
-  if (backupStep !== undefined) return backupStep;
+  // A problem with the backup target is reported only after all initial members have responded. An initial member that is still missing may have been restored from the backups in that target. It would need this member to form a majority.
+  if (backupCheckStep !== undefined) return backupCheckStep;
   if (decision.kind !== "begin") return wait();
   // Each machine may have a different backup target, so the bootstrap waits until every initial member has
   // checked its own target.
@@ -63,7 +60,7 @@ export function bootstrap(input: StartInput): Step {
   );
   return uncheckedMemberNames.length > 0
     ? wait({ kind: "targets-unchecked", names: uncheckedMemberNames })
-    : storeAgreement(input, decision.agreement);
+    : storeAgreement(startInput, decision.agreement);
 }
 
 /**
@@ -72,23 +69,22 @@ export function bootstrap(input: StartInput): Step {
  * later members, so only their connection attempts reveal them. A broker dials once a second, and initial
  * members that start together would otherwise bootstrap sooner than that.
  */
-function awaitIncomingConnections(input: StartInput): Step | undefined {
-  const { flags, responses, connectedMs } = input;
-  if (connectedMs >= flags.incomingWaitMs || !isAtBootstrapBrokers(input)) return undefined;
+function awaitIncomingConnections(startInput: StartInput): Step | undefined {
+  const { flags, responses, connectedMs } = startInput;
+  if (connectedMs >= flags.incomingWaitMs || !isAtBootstrapBrokers(startInput)) return undefined;
   if (responses.notices === undefined) return ask({ about: "notices" });
   return responses.notices.length > 0 ? undefined : wait();
 }
 
 /** Returns the evidence that the cluster has run before, if there is any. */
 function findEarlierRun(
-  input: StartInput,
+  startInput: StartInput,
   ownMemberId: bigint,
   decision: BootstrapDecision,
   initialMembers: readonly QueriedInitialMember[],
   notices: readonly PeerLeaderNotice[],
 ): EarlierRun | undefined {
-  // This member doesn't query its own member id. But after two members have swapped their volumes, another
-  // machine may run under this id, which its leader notice shows.
+  // A leader notice is a running member's announcement of its term and leader. One may carry this member's own id: after two members have swapped their volumes, another machine runs under that id. Only the notice shows this, because this member sends no query to its own id.
   const isOwnIdRunningElsewhere = notices.some(({ sender }) => sender === ownMemberId);
   if (decision.kind === "has-run")
     return { ...decision, hasLostData: decision.hasLostData || isOwnIdRunningElsewhere };
@@ -97,10 +93,10 @@ function findEarlierRun(
   const isEmptyOrExcluded = (memberName: string): boolean =>
     initialMembers.some(
       ({ id, name, response }) =>
-        name === memberName && (response?.kind === "empty" || input.flags.without.includes(id)),
+        name === memberName && (response?.kind === "empty" || startInput.flags.without.includes(id)),
     );
-  const membersWithData = input.seenMembers.filter((name) => !isEmptyOrExcluded(name));
-  const hasClusterRun = notices.length > 0 || membersWithData.length > 0 || !isAtBootstrapBrokers(input);
+  const membersWithData = startInput.seenMembers.filter((name) => !isEmptyOrExcluded(name));
+  const hasClusterRun = notices.length > 0 || membersWithData.length > 0 || !isAtBootstrapBrokers(startInput);
   if (!hasClusterRun) return undefined;
   return {
     hasLostData: isOwnIdRunningElsewhere,
@@ -109,8 +105,7 @@ function findEarlierRun(
 }
 
 function storeAgreement({ flags, directory: { record } }: StartInput, agreement: BootstrapAgreement): Step {
-  // The lineage's `mark` is a nonce that tells two clusters with the same id apart. It is needed only if the
-  // flags set the cluster id. An id that is derived from the random directory ids is unique already.
+  // The lineage's `mark` is a nonce that tells two clusters with the same id apart. It is needed only if the flags set the cluster id. Otherwise the cluster id is derived from the random ids of the data directories, and is unique already.
   const lineageNonce = flags.explicitIds && deriveLineageMark(agreement.directories);
   return write({
     ...record,
@@ -120,14 +115,13 @@ function storeAgreement({ flags, directory: { record } }: StartInput, agreement:
 }
 
 function beginAsAgreed(
-  input: StartInput,
+  startInput: StartInput,
   memberId: bigint,
   { clusterId, hasInitialBackup }: BootstrapAgreement,
 ): Step {
-  if (hasInitialBackup !== true) return startFirstRun(input, { memberId, clusterId, origin: "founder" });
-  // The initial backup is restored only into a data directory that the bootstrap agreement lists. So an
-  // initial member that later loses its disk rejoins as a new member, and never restores the backup again.
-  return input.flags.hasInitialBackup === true
+  if (hasInitialBackup !== true) return startFirstRun(startInput, { memberId, clusterId, origin: "founder" });
+  // `--initial-backup` is restored only into a data directory that took part in the bootstrap. So an initial member that later loses its disk never restores the backup again. It rejoins as a new member instead.
+  return startInput.flags.hasInitialBackup === true
     ? { kind: "finish", work: "initial-backup" }
     : refuse({ kind: "needs-initial-backup" });
 }

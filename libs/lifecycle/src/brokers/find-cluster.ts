@@ -16,40 +16,35 @@ import { ask, refuse, wait, write, type Step } from "../step";
 import { connectTo } from "./connect";
 
 /** Finds the brokers for a member that has no data. */
-export function findCluster(input: StartInput): Step | undefined {
-  const { flags, directory, network } = input;
+export function findCluster(startInput: StartInput): Step | undefined {
+  const { flags, directory, network } = startInput;
   const { agreement, addresses, membership } = directory.record;
   if (!flags.hasOwnBroker) {
     const mustFindCluster = flags.mustJoin && !hasRequestedId(membership);
     return (
-      connectTo(bootstrapNetwork(input), network) ??
-      (mustFindCluster ? awaitAtSharedBrokers(input) : undefined)
+      connectTo(bootstrapNetwork(startInput), network) ??
+      (mustFindCluster ? waitForClusterOnExternalBrokers(startInput) : undefined)
     );
   }
-  if (agreement !== undefined) return connectTo(bootstrapNetwork(input), network);
-  return searchPeers(withoutCancelledBrokers(input), addresses.rejoin);
+  if (agreement !== undefined) return connectTo(bootstrapNetwork(startInput), network);
+  return searchPeers(withoutCancelledBrokers(startInput), addresses.rejoin);
 }
 
-/**
- * Finds the brokers for a member that must give up its data and join another cluster, because a recovery has
- * replaced its cluster or was cancelled.
- */
-export function findClusterToRejoin(input: StartInput): Step | undefined {
-  if (!input.flags.hasOwnBroker) return connectTo(bootstrapNetwork(input), input.network);
-  return searchPeers(withoutCancelledBrokers(input), input.directory.record.addresses.rejoin ?? []);
+/** Finds the brokers for a member that must give up its data and join another cluster. That happens if a recovery has replaced the member's cluster, or if the recovery that created the member's cluster was cancelled. */
+export function findClusterToRejoin(startInput: StartInput): Step | undefined {
+  if (!startInput.flags.hasOwnBroker) return connectTo(bootstrapNetwork(startInput), startInput.network);
+  return searchPeers(withoutCancelledBrokers(startInput), startInput.directory.record.addresses.rejoin ?? []);
 }
 
 /**
  * Waits until a member of the cluster shows up on the external brokers of `--nats-url`. With such brokers, no
  * member listens at the addresses of `--join`, so the cluster can be found only by its name.
  */
-function awaitAtSharedBrokers({ flags, responses: { notices }, elapsedMs }: StartInput): Step | undefined {
+function waitForClusterOnExternalBrokers({ flags, responses: { notices }, elapsedMs }: StartInput): Step | undefined {
   if (notices === undefined) return ask({ about: "notices" });
   if (notices.length === 0)
     return elapsedMs < flags.joinWaitMs ? wait() : refuse({ kind: "brokers-unanswered" });
-  // The leader detects a duplicate member name by comparing peer URLs, but separate raft-nodes have none.
-  // Without this check, this process would replace the running member of the same name as soon as that member
-  // restarts.
+  // A separate raft-node must check for itself that its name is free. The leader can't, because it detects a duplicate name by comparing peer URLs, and separate raft-nodes have none. Without this check, this process would replace the running member of the same name when that member restarts.
   const isNameInUse = flags.isSeparateNode && notices.some(({ name }) => name === flags.name);
   return isNameInUse ? refuse({ kind: "name-in-use" }) : undefined;
 }
@@ -60,62 +55,60 @@ function awaitAtSharedBrokers({ flags, responses: { notices }, elapsedMs }: Star
  * @param rejoinUrls The peer URLs of a cluster that the member must join: the one that a recovery has
  *   created, or the former cluster if the recovery was cancelled.
  */
-function searchPeers(input: StartInput, rejoinUrls: readonly string[] | undefined): Step | undefined {
-  const { flags, directory, responses, network } = input;
-  const urls = [...(rejoinUrls ?? []), ...flags.seedPeerUrls];
+function searchPeers(startInput: StartInput, rejoinUrls: readonly string[] | undefined): Step | undefined {
+  const { flags, directory, responses, network } = startInput;
+  const urlsToProbe = [...(rejoinUrls ?? []), ...flags.seedPeerUrls];
   const isRejoining = rejoinUrls !== undefined;
   const isInitialMember = flags.whenEmpty === "found" && !flags.mustJoin && !isRejoining;
   if (network === undefined && (flags.mustJoin || isRejoining))
-    return findClusterToJoin(input, urls, isRejoining);
-  if (network === undefined && !isInitialMember && urls.length > 0) return findViaInitialCluster(input, urls);
+    return findClusterToJoin(startInput, urlsToProbe, isRejoining);
+  if (network === undefined && !isInitialMember && urlsToProbe.length > 0) return findViaInitialCluster(startInput, urlsToProbe);
 
-  if (responses.serverInfos === undefined) return ask({ about: "serverInfos", urls, purpose: "check" });
+  if (responses.serverInfos === undefined) return ask({ about: "serverInfos", urls: urlsToProbe, purpose: "check" });
   if (responses.callers === undefined) return ask({ about: "callers" });
-  const currentNetwork = network ?? bootstrapNetwork(input);
-  const leaveRecoveryStep = leaveCancelledRecovery(input, currentNetwork, urls);
+  const currentNetwork = network ?? bootstrapNetwork(startInput);
+  const leaveRecoveryStep = leaveCancelledRecovery(startInput, currentNetwork, urlsToProbe);
   if (leaveRecoveryStep !== undefined) return leaveRecoveryStep;
   const serverInfos = successfulProbes(responses.serverInfos);
-  const candidates = [...serverInfos, ...(isInitialMember ? responses.callers : [])].filter(
+  const sameNameClusterBrokers = [...serverInfos, ...(isInitialMember ? responses.callers : [])].filter(
     ({ cluster }) => cluster === currentNetwork.cluster,
   );
-  const [newestCluster] = newestFirst(candidates);
+  const [newestCluster] = newestFirst(sameNameClusterBrokers);
   if (newestCluster === undefined) return connectTo(currentNetwork, network);
   const recoveredClusterServers = serverInfos.filter(
     ({ brokerCluster, ancestors }) => ancestors.length > 0 && brokerCluster === newestCluster.brokerCluster,
   );
-  // A cluster that a recovery created is running. Storing its URLs keeps this initial member from ever
-  // bootstrapping an empty cluster, even if the recovered cluster is down at the member's next start.
+  // A running cluster was found that a recovery has created. This initial member stores that cluster's URLs, so that it never bootstraps an empty cluster. That holds even if the recovered cluster is down at the member's next start.
   if (isInitialMember && recoveredClusterServers.length > 0)
     return write(withAddresses(directory.record, { rejoin: recoveredClusterServers.map(({ url }) => url) }));
   const generationsAhead = generationOf(newestCluster) - generationOf(currentNetwork);
-  if (generationsAhead > 0) return connectTo(toNetwork(newestCluster, urls), network);
-  // Some members must not switch to the brokers of an older cluster. There, an initial member could bootstrap
-  // an empty cluster, and a rejoining member could join the cluster that a recovery has replaced.
+  if (generationsAhead > 0) return connectTo(toNetwork(newestCluster, urlsToProbe), network);
+  // Initial members and rejoining members must not switch to the brokers of an older cluster. On those brokers, an initial member could bootstrap an empty cluster. A rejoining member could join the cluster that a recovery has replaced.
   const maySwitchBrokers = generationsAhead === 0 || (!isInitialMember && !isRejoining);
   if (
     !maySwitchBrokers ||
-    candidates.some(({ brokerCluster }) => brokerCluster === currentNetwork.brokerCluster)
+    sameNameClusterBrokers.some(({ brokerCluster }) => brokerCluster === currentNetwork.brokerCluster)
   )
     return connectTo(currentNetwork, network);
   if (network !== undefined && responses.notices === undefined) return ask({ about: "notices" });
-  return connectTo(responses.notices?.length ? currentNetwork : toNetwork(newestCluster, urls), network);
+  return connectTo(responses.notices?.length ? currentNetwork : toNetwork(newestCluster, urlsToProbe), network);
 }
 
 /**
  * Returns the step that connects a joining member to its cluster. The member learns the cluster's name from
  * the first peer URL that responds, or else from a broker that dials the member.
  */
-function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoining: boolean): Step {
-  const { flags, responses, elapsedMs } = input;
+function findClusterToJoin(startInput: StartInput, urls: readonly string[], isRejoining: boolean): Step {
+  const { flags, responses, elapsedMs } = startInput;
   if (responses.serverInfos === undefined) return ask({ about: "serverInfos", urls, purpose: "join" });
-  const token = flags.explicitCluster;
+  const requestedClusterName = flags.explicitCluster;
   // When rejoining after a recovery, the replaced cluster may still run at other addresses. The recovered
   // cluster is recognized by its NATS cluster name (`brokerCluster`), which differs from the plain cluster
   // name.
   const isTargetCluster = ({ cluster, brokerCluster }: BrokerName): boolean =>
     isRejoining
-      ? brokerCluster !== cluster || cancelledRecovery(input) !== undefined
-      : cluster === (token ?? cluster);
+      ? brokerCluster !== cluster || cancelledRecovery(startInput) !== undefined
+      : cluster === (requestedClusterName ?? cluster);
   const [newestCluster] = newestFirst(successfulProbes(responses.serverInfos).filter(isTargetCluster));
   if (newestCluster !== undefined) return { kind: "connect", network: toNetwork(newestCluster, urls) };
   if (responses.callers === undefined) return ask({ about: "callers" });
@@ -131,7 +124,7 @@ function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoini
   const areAllFailuresFinal =
     problems.length > 0 && responses.serverInfos.every((probe) => !("problem" in probe) || probe.isPermanent);
   if (areAllFailuresFinal) return refuse({ kind: "join-refused", problems });
-  if (elapsedMs < flags.joinWaitMs) return wait({ kind: "join-silent", problems, token });
+  if (elapsedMs < flags.joinWaitMs) return wait({ kind: "join-silent", problems, token: requestedClusterName });
   return refuse({ kind: "join-unanswered", problems });
 }
 
@@ -142,29 +135,25 @@ function findClusterToJoin(input: StartInput, urls: readonly string[], isRejoini
 function findViaInitialCluster({ flags, responses }: StartInput, urls: readonly string[]): Step {
   if (responses.serverInfos === undefined) return ask({ about: "serverInfos", urls, purpose: "find" });
   const servers = successfulProbes(responses.serverInfos);
-  const nameScore = ({ cluster, brokerCluster }: PeerServerInfo): number =>
+  const clusterNameScore = ({ cluster, brokerCluster }: PeerServerInfo): number =>
     servers.filter((other) => other.brokerCluster === brokerCluster).length +
     (cluster === flags.explicitCluster ? urls.length : 0);
-  const [bestServer] = servers.toSorted((one, other) => nameScore(other) - nameScore(one));
+  const [bestServer] = servers.toSorted((one, other) => clusterNameScore(other) - clusterNameScore(one));
   if (bestServer !== undefined) return { kind: "connect", network: toNetwork(bestServer, urls) };
   return wait({ kind: "initial-cluster-silent", problems: responses.serverInfos.map(toUrlProblem) });
 }
 
-/**
- * Handles a member that waits to join a recovered cluster, when that recovery has been cancelled: the member
- * is sent back to the former cluster. A recovery counts as cancelled if the former cluster has taken writes
- * since the recovery, and no member of the recovered cluster runs any more.
- */
+/** Sends a member back to the former cluster if the member waits to join a recovered cluster, but that recovery has been cancelled. A recovery counts as cancelled if two things hold: the former cluster has taken writes since the recovery, and no member of the recovered cluster runs any more. */
 function leaveCancelledRecovery(
-  input: StartInput,
+  startInput: StartInput,
   currentNetwork: BrokerNetwork,
   urls: readonly string[],
 ): Step | undefined {
-  const { flags, directory, responses } = input;
+  const { flags, directory, responses } = startInput;
   const servers = successfulProbes(responses.serverInfos).filter(
     ({ cluster }) => cluster === currentNetwork.cluster,
   );
-  if (belongsToCancelledRecovery(currentNetwork, input))
+  if (belongsToCancelledRecovery(currentNetwork, startInput))
     return servers[0] && connectTo(toNetwork(newestFirst(servers)[0]!, urls), currentNetwork);
   const formerClusterReport = responses.sideReports?.find(
     ({ state, about: otherClusterId }) =>
@@ -188,26 +177,22 @@ function leaveCancelledRecovery(
   });
 }
 
-/**
- * Returns the input without the probe results and incoming connections that belong to a cancelled recovery's
- * cluster. Members that still wait at that cluster's brokers look like a newer cluster, so they would keep
- * each other from leaving.
- */
-function withoutCancelledBrokers(input: StartInput): StartInput {
-  const { responses } = input;
-  if (cancelledRecovery(input) === undefined) return input;
+/** Returns the input without any trace of the cluster that a cancelled recovery had created: its probe results and incoming connections are removed. Other members may still wait at that cluster's brokers. They would look like a newer cluster, so the members would keep each other from leaving it. */
+function withoutCancelledBrokers(startInput: StartInput): StartInput {
+  const { responses } = startInput;
+  if (cancelledRecovery(startInput) === undefined) return startInput;
   const serverInfos = responses.serverInfos?.filter(
-    (probe) => "problem" in probe || !belongsToCancelledRecovery(probe, input),
+    (probe) => "problem" in probe || !belongsToCancelledRecovery(probe, startInput),
   );
-  const callers = responses.callers?.filter((caller) => !belongsToCancelledRecovery(caller, input));
+  const callers = responses.callers?.filter((caller) => !belongsToCancelledRecovery(caller, startInput));
   return {
-    ...input,
+    ...startInput,
     responses: { ...responses, ...(serverInfos && { serverInfos }), ...(callers && { callers }) },
   };
 }
 
-function belongsToCancelledRecovery(brokers: BrokerIdentity, input: StartInput): boolean {
-  const cancelledRecoveryId = cancelledRecovery(input);
+function belongsToCancelledRecovery(brokers: BrokerIdentity, startInput: StartInput): boolean {
+  const cancelledRecoveryId = cancelledRecovery(startInput);
   if (cancelledRecoveryId === undefined || parseClusterIdSuffix(brokers) !== cancelledRecoveryId.clusterId)
     return false;
   return recoveryConfirmedAt({ ancestors: [], ...brokers }) <= cancelledRecoveryId.orderedAt;
@@ -230,11 +215,7 @@ function toUrlProblem(probe: PeerServerInfo | ServerInfoFailure): {
  */
 type BrokerIdentity = BrokerName & Partial<Pick<BrokerNetwork, "ancestors">>;
 
-/**
- * Returns a number by which clusters of the same name are ranked: a later cluster has a higher generation.
- * Each recovery adds one replaced cluster to `ancestors`. One more is added if the NATS cluster name has an
- * id suffix, as after `--force-new-cluster` or a recovery.
- */
+/** Returns the generation of a cluster, which ranks clusters of the same name: a later cluster has a higher generation. The generation is the number of clusters that this one has replaced in recoveries (`ancestors`). It is 1 higher if the NATS cluster name has a cluster id as suffix, as after `--force-new-cluster` or a recovery. */
 function generationOf({ cluster, brokerCluster, ancestors = [] }: BrokerIdentity): number {
   return ancestors.length + Number(brokerCluster !== cluster);
 }

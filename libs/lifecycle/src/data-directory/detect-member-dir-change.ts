@@ -2,10 +2,7 @@ import { compareLogEnds } from "@quorate/lineage";
 import type { DataDirectoryState, TakeoverDirectory } from "./data-directory-state";
 import { hasIgnoredReplacement, wasRenamedByOperator } from "../migrations";
 
-/**
- * What has happened to the subdirectory `member` since the last start. As in etcd, that subdirectory decides
- * which data the member has.
- */
+/** What has happened to the subdirectory `member` of the data directory since the last start. As in etcd, an operator changes a member's data by replacing or removing that subdirectory. */
 export type DirectoryVerdict =
   | { readonly kind: "unchanged" }
   /**
@@ -13,10 +10,7 @@ export type DirectoryVerdict =
    * (moved to another directory).
    */
   | { readonly kind: "outdated"; readonly change: DirectoryChange }
-  /**
-   * `member` was replaced, but an earlier build ignored that and kept running with the former data. So the
-   * replacement stays ignored.
-   */
+  /** `member` was replaced, but an older release of Quorate didn't act on that and kept running with the former data. So this release ignores the replacement too. */
   | { readonly kind: "ignored" }
   | { readonly kind: "refused"; readonly problem: DirectoryProblem };
 
@@ -30,25 +24,23 @@ export type DirectoryProblem =
   | { readonly kind: "replaced-by-other-files" }
   /** Files from a restore were written into `member` without removing the former data. */
   | { readonly kind: "mixed" }
-  /** The takeover is unfinished, and etcd's files are gone. */
+  /** The takeover of etcd's data is unfinished, and etcd's files are gone. */
   | { readonly kind: "etcd-data-gone" }
-  /**
-   * etcd has run again in the middle of a takeover, after this member had voted in the takeover's ballot.
-   * Other members rely on that vote.
-   */
+  /** etcd has run again in the middle of Quorate's takeover of its data. This member had already voted on which member's etcd log the cluster continues, and other members rely on that vote. */
   | { readonly kind: "etcd-ran-during-takeover" }
   /** etcd and Quorate each have writes that the other lacks. The times are those of their last runs. */
   | { readonly kind: "diverged"; readonly etcdRanAt: number; readonly quorateRanAt: number };
 
+/** The command-line flags that affect how a data directory is judged. */
 export interface DirectoryFlags {
   readonly initialClusterState: string;
   readonly forceNewCluster: boolean;
 }
 
-const UNCHANGED: DirectoryVerdict = { kind: "unchanged" };
-const REMOVED: DirectoryVerdict = { kind: "outdated", change: "removed" };
-const REPLACED: DirectoryVerdict = { kind: "outdated", change: "replaced" };
-const MIXED = refused({ kind: "mixed" });
+const UNCHANGED_VERDICT: DirectoryVerdict = { kind: "unchanged" };
+const REMOVED_VERDICT: DirectoryVerdict = { kind: "outdated", change: "removed" };
+const REPLACED_VERDICT: DirectoryVerdict = { kind: "outdated", change: "replaced" };
+const MIXED_FILES_VERDICT = refused({ kind: "mixed" });
 /**
  * The Raft term of the last log entry after a restore, both with etcd's tools and with Quorate's. The first
  * leader of the restored cluster has a higher term.
@@ -75,28 +67,24 @@ function classifyNativeDirectory(
   { forceNewCluster }: DirectoryFlags,
 ): DirectoryVerdict {
   const { storedIdentity, contents } = state;
-  if (storedIdentity === undefined || contents === "other") return UNCHANGED;
-  if (contents === "nothing") return storedIdentity.hasRun ? REMOVED : UNCHANGED;
-  if (contents === "etcd") return REPLACED;
+  if (storedIdentity === undefined || contents === "other") return UNCHANGED_VERDICT;
+  if (contents === "nothing") return storedIdentity.hasRun ? REMOVED_VERDICT : UNCHANGED_VERDICT;
+  if (contents === "etcd") return REPLACED_VERDICT;
   // Only a restore leaves a snapshot of term 1 in etcd's log. An etcd that was started in this directory by
   // mistake leaves no such snapshot.
   const isRestored = state.etcd.log?.snapshots.some(({ term }) => term === RESTORED_TERM) === true;
   const isNewRestore = (): boolean =>
     state.marksRestores || state.etcd.placedAt > (state.lastRanAt ?? Infinity);
-  if (isRestored && !state.etcd.hasRestoreMarker && isNewRestore()) return MIXED;
-  const dataIds = state.anchorIds ?? storedIdentity;
-  // `--force-new-cluster` changes the cluster id in the data before it changes `member.json`, so with that
-  // flag the two ids may differ.
+  if (isRestored && !state.etcd.hasRestoreMarker && isNewRestore()) return MIXED_FILES_VERDICT;
+  const idsInData = state.anchorIds ?? storedIdentity;
+  // With `--force-new-cluster`, the cluster id in the data may differ from the one in `member.json`, because that flag changes the data first.
   const hasSameIds =
-    dataIds.memberId === storedIdentity.memberId &&
-    (forceNewCluster || dataIds.clusterId === storedIdentity.clusterId);
-  return hasSameIds ? UNCHANGED : REPLACED;
+    idsInData.memberId === storedIdentity.memberId &&
+    (forceNewCluster || idsInData.clusterId === storedIdentity.clusterId);
+  return hasSameIds ? UNCHANGED_VERDICT : REPLACED_VERDICT;
 }
 
-/**
- * Classifies a data directory that was taken over from etcd. The data are in Quorate's own subdirectory. They
- * stay valid as long as etcd's `member` directory contains the marker of that takeover.
- */
+/** Classifies a data directory that was taken over from etcd. The data are in Quorate's own subdirectory. They stay valid as long as etcd's `member` directory contains the marker that the takeover put there (`taken-over-ID`). */
 function classifyTakenOver(
   state: DataDirectoryState,
   takeover: TakeoverDirectory,
@@ -104,9 +92,9 @@ function classifyTakenOver(
 ): DirectoryVerdict {
   const { contents } = state;
   if (contents === "nothing" || contents === "other") return classifyWithoutData(state, takeover, flags);
-  if (takeover.expectsMarker && !takeover.hasMarker) return REPLACED;
+  if (takeover.expectsMarker && !takeover.hasMarker) return REPLACED_VERDICT;
   if (contents === "quorate")
-    return takeover.hasMarker ? MIXED : classifyUnmarkedReplacement(state, takeover);
+    return takeover.hasMarker ? MIXED_FILES_VERDICT : classifyUnmarkedReplacement(state, takeover);
   return classifyEtcdFiles(state, takeover);
 }
 
@@ -124,52 +112,52 @@ function classifyWithoutData(
     // If the directory were treated as empty, the member would bootstrap a new cluster without keys, and the
     // operator would think that the takeover had worked.
     const wouldLookLikeSuccess = takeover.isLogChosen && flags.initialClusterState === "new";
-    if (contents === "nothing" && !hasMarker && !wouldLookLikeSuccess) return REMOVED;
+    if (contents === "nothing" && !hasMarker && !wouldLookLikeSuccess) return REMOVED_VERDICT;
     return refused({ kind: "etcd-data-gone" });
   }
-  return hasMarker || !expectsMarker || wasRenamedByOperator(takeover) ? UNCHANGED : REMOVED;
+  return hasMarker || !expectsMarker || wasRenamedByOperator(takeover) ? UNCHANGED_VERDICT : REMOVED_VERDICT;
 }
 
 function classifyEtcdFiles(state: DataDirectoryState, takeover: TakeoverDirectory): DirectoryVerdict {
   const { etcd } = state;
   const { logEndAtTakeover, hasMarker } = takeover;
-  const log = logEndAtTakeover && etcd.log;
-  if (logEndAtTakeover === undefined || log?.last === undefined) return UNCHANGED;
-  const logEndOrder = compareLogEnds(log.last, logEndAtTakeover);
-  const isRestored = log.last.term === RESTORED_TERM;
-  const isSameMember = log.memberId === (takeover.memberId ?? log.memberId);
+  const etcdLog = logEndAtTakeover && etcd.log;
+  if (logEndAtTakeover === undefined || etcdLog?.last === undefined) return UNCHANGED_VERDICT;
+  const logEndOrder = compareLogEnds(etcdLog.last, logEndAtTakeover);
+  const isRestored = etcdLog.last.term === RESTORED_TERM;
+  const isSameMember = etcdLog.memberId === (takeover.memberId ?? etcdLog.memberId);
   if (isSameMember && !isRestored && logEndOrder > 0) return classifyAfterEtcdRan(state, takeover);
   if (
     !isSameMember ||
     (logEndOrder !== 0 && compareLogEnds(etcd.end ?? logEndAtTakeover, logEndAtTakeover) !== 0)
   )
-    return hasMarker ? REPLACED : classifyUnmarkedReplacement(state, takeover);
+    return hasMarker ? REPLACED_VERDICT : classifyUnmarkedReplacement(state, takeover);
   // etcd's log ends where it did at the takeover. The files may still come from a new restore, because every
   // restore of one cluster produces a log that ends at the same entry.
-  if (!isRestored || etcd.hasRestoreMarker) return UNCHANGED;
-  if (state.marksRestores) return hasMarker ? MIXED : REPLACED;
-  if (!takeover.hasOriginalTimes) return UNCHANGED;
-  if (etcd.writtenAt < takeover.takenOverAt + TIMESTAMP_TOLERANCE_MS) return UNCHANGED;
-  if (hasMarker) return etcd.writtenAt > takeover.lastRanAt ? MIXED : UNCHANGED;
-  return state.memberDirAddedAt > takeover.lastRanAt ? REPLACED : UNCHANGED;
+  if (!isRestored || etcd.hasRestoreMarker) return UNCHANGED_VERDICT;
+  if (state.marksRestores) return hasMarker ? MIXED_FILES_VERDICT : REPLACED_VERDICT;
+  if (!takeover.hasOriginalTimes) return UNCHANGED_VERDICT;
+  if (etcd.writtenAt < takeover.takenOverAt + TIMESTAMP_TOLERANCE_MS) return UNCHANGED_VERDICT;
+  if (hasMarker) return etcd.writtenAt > takeover.lastRanAt ? MIXED_FILES_VERDICT : UNCHANGED_VERDICT;
+  return state.memberDirAddedAt > takeover.lastRanAt ? REPLACED_VERDICT : UNCHANGED_VERDICT;
 }
 
 /** Classifies a data directory in which etcd has run again since the takeover began. */
 function classifyAfterEtcdRan({ etcd }: DataDirectoryState, takeover: TakeoverDirectory): DirectoryVerdict {
   if (takeover.hasData)
     return refused({ kind: "diverged", etcdRanAt: etcd.lastRanAt, quorateRanAt: takeover.lastRanAt });
-  // If the member has made no Paxos promise in the takeover's ballot, no other member relies on it, and it
-  // may start the takeover again.
+  // The takeover may start again from scratch only if this member has not yet voted on whose etcd log the cluster continues. Other members rely on such a vote (a Paxos promise).
   return takeover.hasPromised
     ? refused({ kind: "etcd-ran-during-takeover" })
     : { kind: "outdated", change: "etcd-ran-again" };
 }
 
+/** Classifies a data directory whose `member` was replaced and lacks the takeover's marker directory. */
 function classifyUnmarkedReplacement(
   state: DataDirectoryState,
   takeover: TakeoverDirectory,
 ): DirectoryVerdict {
-  return hasIgnoredReplacement(state, takeover) ? { kind: "ignored" } : REPLACED;
+  return hasIgnoredReplacement(state, takeover) ? { kind: "ignored" } : REPLACED_VERDICT;
 }
 
 function refused(problem: DirectoryProblem): DirectoryVerdict {

@@ -3,6 +3,7 @@ import type { RequestedRole } from "./flags";
 
 /** The request with which a member without usable data asks the leader to add it to the cluster. */
 export interface AdmissionRequest {
+  /** The member id under which the member wants to join. */
   readonly id: bigint;
   readonly requestedRole: RequestedRole;
   /** The cluster to which the member belongs, if it knows that. */
@@ -18,10 +19,7 @@ export interface AdmissionRequest {
 
 /** The leader's response to an {@link AdmissionRequest}. `why` is a text for the operator. */
 export type AdmissionVerdict =
-  /**
-   * The member may join. `lacksEntry` is true if the leader's log lacks the entry that the request names as
-   * `committed`.
-   */
+  /** The member may join. `lacksEntry` is true if the leader's log lacks the last committed entry of the member's old data (`committed` in the request). */
   | { readonly kind: "granted"; readonly clusterId: bigint; readonly lacksEntry?: boolean }
   | { readonly kind: "wait"; readonly why: string }
   /** The id was removed from the cluster. The member must ask with a new one. */
@@ -46,15 +44,12 @@ export type AdmissionRefusal =
   | { readonly kind: "needs-auto-heal" }
   | { readonly kind: "too-many-learners"; readonly learnersMax: number }
   | { readonly kind: "unknown-name"; readonly name: string }
-  /** The member list has the member's former id, but no name for it. */
+  /** The member list contains the requester's former id, but doesn't record a name for that id. */
   | { readonly kind: "unnamed"; readonly listed: NamedMember; readonly name: string }
   | { readonly kind: "name-taken"; readonly holder: NamedMember; readonly peerUrls: readonly string[] }
   | { readonly kind: "name-ambiguous"; readonly name: string }
   | { readonly kind: "url-taken"; readonly holder: NamedMember; readonly isUnresponsive: boolean }
-  /**
-   * The member list assigns the requester's peer URL to another member, `holder`, which now runs at a
-   * different address. `first` is the member whose URL in the list must be corrected first.
-   */
+  /** The member list assigns the requester's peer URL to another member, `holder`, which now runs at a different address. The operator must correct the list, beginning with the member `first`. `runsAt` has that member's actual peer URLs. */
   | {
       readonly kind: "url-outdated";
       readonly holder: NamedMember;

@@ -17,16 +17,15 @@ export interface DiskState {
   readonly path: string;
   readonly unfinished?: UnfinishedWork | undefined;
   /**
-   * What the directory holds. "member" means a Raft log with which the member may have voted. "unused-log"
-   * means a log from a first start that ended before the member could vote.
+   * What the directory holds.
+   * - "member": a Raft log. The member may have voted with it.
+   * - "unused-log": a log from a first start that ended before the member could vote.
    */
   readonly contents:
     "empty" | "unused-log" | "member" | "log-lost" | "other-files" | "half-restored" | "half-taken-over";
+  /** What the member has stored about itself, such as its identity and its addresses. */
   readonly record: MemberRecord;
-  /**
-   * The ids in the anchor file, a small file beside the Raft log. Only set for a raft-node that runs as a
-   * separate service.
-   */
+  /** The member id and cluster id in the anchor file, a small file beside the Raft log. Only set for a raft-node that runs as a separate service. */
   readonly anchor?: Pick<Identity, "memberId" | "clusterId"> | undefined;
   /**
    * Whether earlier data in this directory were quarantined (moved aside as unusable). Such a directory must
@@ -46,6 +45,7 @@ export interface DiskState {
  * corrupt part has been moved aside (quarantined).
  */
 export interface Corruption {
+  /** Which part of the data is corrupt: the applied state or the Raft log. */
   readonly part: "state" | "log";
   readonly why: string;
   readonly isOnlyCopy: boolean;

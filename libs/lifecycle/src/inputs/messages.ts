@@ -26,7 +26,7 @@ export interface PeerServerInfo extends BrokerName {
   readonly name: string;
   /** The earlier clusters that this member's cluster has replaced in recoveries. */
   readonly ancestors: readonly Ancestor[];
-  /** Set if the broker is this process's own, which is reachable at more addresses than it advertises. */
+  /** Set if the probed broker is this process's own broker. That can happen because a broker is reachable at more addresses than it advertises. */
   readonly isSelf?: boolean | undefined;
 }
 
@@ -58,10 +58,7 @@ export interface PeerGossip {
    * itself, and not just heard of it from a peer.
    */
   readonly rival?: OtherCluster | undefined;
-  /**
-   * The sender's report about its own cluster, if that cluster is in conflict with another one after a
-   * recovery.
-   */
+  /** The sender's split-brain report: the state of its own cluster. Set if a recovery has left that cluster in conflict with another one. */
   readonly sideReport?: SideReport | undefined;
   /**
    * Set if a recovery created the sender's cluster, and the sender knows of no client write since that
@@ -70,11 +67,7 @@ export interface PeerGossip {
   readonly isUnused?: boolean | undefined;
 }
 
-/**
- * A member's report about its own cluster, for the other side of a possible split brain. It is sent when a
- * cluster (the predecessor) meets the cluster that a recovery created to replace it (the successor). See
- * `split-brain/`.
- */
+/** A member's report about its own cluster, addressed to the other side of a possible split brain. The two sides are the *predecessor* (the cluster that a recovery has replaced) and the *successor* (the cluster that the recovery has created). The report is sent when they find each other. See `split-brain/`. */
 export interface SideReport {
   /**
    * The state of the sender's cluster.
@@ -93,14 +86,11 @@ export interface SideReport {
   readonly from: bigint;
   /** The id of the other cluster, to which the report is addressed. */
   readonly about: bigint;
-  /**
-   * When the operator confirmed the recovery that this report refers to. If there were several confirmations,
-   * it is the latest one that the replaced cluster knows of.
-   */
+  /** When the operator ordered the recovery that this report refers to. If the operator has confirmed that recovery several times, this is the latest confirmation that the replaced cluster knows of. */
   readonly orderedAt: number;
 }
 
-/** The wire names of the states of a {@link SideReport}. */
+/** Maps each state of a {@link SideReport} (a split-brain report) to the name that is sent over the network. */
 export const SIDE_STATE_NAMES: Readonly<Record<SideReport["state"], string>> = {
   outlived: "outlived",
   leaderless: "leaderless",
@@ -127,10 +117,7 @@ export interface OtherCluster {
   readonly isSuccessor: boolean;
   /** Set if neither of the two clusters was recovered from the other. */
   readonly isUnrelated?: boolean | undefined;
-  /**
-   * Set if this member stays ready despite the other cluster, for example because the other cluster probably
-   * has no leader.
-   */
+  /** Set if the other cluster is no reason for this member to report itself as not ready. For example, the other cluster probably has no leader. */
   readonly mayBeIdle?: boolean | undefined;
   /**
    * Set if one of the two clusters runs on copied disks of the other, with the same ids. The value says
@@ -179,6 +166,7 @@ export interface CopyStatus extends ClusterIdentity {
 export type InitialMemberResponse =
   | {
       readonly kind: "empty";
+      /** The random id of the responder's data directory. */
       readonly directoryId: string;
       /** The ids of the initial members in the responder's `--initial-cluster-without`. */
       readonly without: readonly bigint[];
@@ -191,10 +179,7 @@ export type InitialMemberResponse =
     }
   | {
       readonly kind: "begun";
-      /**
-       * The bootstrap agreement: the cluster id and data directories on which the initial members agreed.
-       * `undefined` if the responder has none stored, because it was restored or joined later.
-       */
+      /** What the initial members agreed on at bootstrap: the cluster id and the ids of their data directories. `undefined` if the responder has not stored this agreement, because it was restored or joined later. */
       readonly agreement: BootstrapAgreement | undefined;
       /** How much data the responder has. `undefined` while it is still starting. */
       readonly copy: CopyStatus | undefined;
@@ -210,5 +195,6 @@ export interface QueriedInitialMember {
 /** A member that has data of the cluster. */
 export interface MemberWithData {
   readonly name: string;
+  /** How much data the member has, if that is known. */
   readonly copy: CopyStatus | undefined;
 }

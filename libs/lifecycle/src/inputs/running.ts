@@ -13,6 +13,7 @@ export interface RunningMember {
   readonly lineage: Lineage;
   readonly memberId: bigint;
   readonly ownStatus: CopyStatus;
+  /** What the member knows about the writes in its data. */
   readonly writes: {
     /** A lower bound for the time of the member's newest revision, in milliseconds since 1970. */
     readonly writtenAfter: number;
@@ -50,14 +51,8 @@ export interface ReviewInput extends RunningMember {
   readonly responses: Partial<
     Pick<QueryResponses, "initialMembers" | "notices" | "serverInfos" | "callers" | "sideReports">
   >;
-  /**
-   * The leader notices of members that were restored to a different point in time, as the previous review
-   * returned them.
-   */
+  /** The leader notices (announcements of term and leader) of members that were restored to a different point in time. They are carried over from the previous periodic check. */
   readonly otherRestores?: readonly PeerLeaderNotice[] | undefined;
-  /**
-   * For how many milliseconds the brokers of another cluster have been visible without a break, according to
-   * `seesOtherBrokers` of the earlier reviews.
-   */
+  /** For how many milliseconds this member has seen the brokers of another cluster without a break. The time is measured over the earlier periodic checks that returned `seesOtherBrokers`. */
   readonly otherBrokersSeenMs: number;
 }

@@ -15,11 +15,11 @@ export type AdmissionOutcome =
  * Whether a member with an empty directory must ask the leader for a new member id. Such a member must never
  * bootstrap a cluster, or reuse an id that it had before.
  */
-export function needsNewId(input: StartInput): boolean {
-  return input.flags.mustJoin || hasAbandonedFormerId(input);
+export function needsNewId(startInput: StartInput): boolean {
+  return startInput.flags.mustJoin || hasAbandonedFormerId(startInput);
 }
 
-/** Like {@link needsNewId}, but judged only by what is on the disk. */
+/** Whether the disk shows that the member has given up its former id, and so needs a new one. Unlike {@link needsNewId}, this ignores the flags. */
 export function hasAbandonedFormerId({ directory: { hasQuarantined, record } }: StartInput): boolean {
   return (
     hasQuarantined === true || hasRequestedId(record.membership) || record.addresses.rejoin !== undefined
@@ -31,17 +31,17 @@ export function hasAbandonedFormerId({ directory: { hasQuarantined, record } }: 
  *
  * @param clusterId The id of the cluster to join. It is known if a member has run in this directory before.
  */
-export function joinUnderNewId(input: StartInput, clusterId = input.flags.explicitIds?.clusterId): Step {
-  const { directory, randomIds } = input;
+export function joinUnderNewId(startInput: StartInput, clusterId = startInput.flags.explicitIds?.clusterId): Step {
+  const { directory, randomIds } = startInput;
   const { record } = directory;
-  const id = findStoredId(input);
+  const id = findStoredId(startInput);
   if (id === undefined)
     return directory.contents === "unused-log"
       ? { kind: "quarantine", part: "data", warning: { kind: "unused-log-quarantined" } }
       : write({ ...record, membership: { state: "joining", memberId: randomIds.memberId } });
-  const outcome = requestAdmission(input, "admission", {
+  const outcome = requestAdmission(startInput, "admission", {
     id,
-    requestedRole: chooseRequestedRole(input),
+    requestedRole: chooseRequestedRole(startInput),
     clusterId,
   });
   if (outcome.kind === "pending") return outcome.step;
@@ -50,28 +50,27 @@ export function joinUnderNewId(input: StartInput, clusterId = input.flags.explic
       ...refuse({ kind: "admission-refused", verdict: outcome.verdict }),
       record: { ...record, membership: { state: "blank" } },
     };
-  return startFirstRun(input, { memberId: id, clusterId: outcome.clusterId, origin: "joined" }, "admitted");
+  return startFirstRun(startInput, { memberId: id, clusterId: outcome.clusterId, origin: "joined" }, "admitted");
 }
 
 /** Returns the member id that an earlier step has stored in this directory, unless a new one is needed. */
 function findStoredId({ directory: { record }, responses: { admission } }: StartInput): bigint | undefined {
   const { membership, directoryId } = record;
   if (membership.state !== "joining" && membership.state !== "admitted") return undefined;
-  // A record in the state "admitted" always has a directory id, unless files were lost. In that case the
-  // member may have voted under this member id already, and must not reuse it.
+  // A member record in the state "admitted" lacks a directory id only if files were lost. The member may then have voted under the stored member id already, and must not reuse that id.
   if (membership.state === "admitted" && directoryId === undefined) return undefined;
   const isRemoved = admission?.kind === "expired" && admission.requestedId === membership.memberId;
   return isRemoved ? undefined : membership.memberId;
 }
 
 /** Returns the role for which this member asks the leader. */
-export function chooseRequestedRole(input: StartInput): RequestedRole {
-  const { flags, directory, network } = input;
+export function chooseRequestedRole(startInput: StartInput): RequestedRole {
+  const { flags, directory, network } = startInput;
   const { addresses, membership } = directory.record;
   const isRejoining = addresses.rejoin !== undefined;
   // A cluster that a recovery created begins with a single voter, so its former members should return as
   // voters.
-  if (["return", "voter"].includes(flags.requestedRole) && (isRejoining || isClusterRecovered(input))) {
+  if (["return", "voter"].includes(flags.requestedRole) && (isRejoining || isClusterRecovered(startInput))) {
     // When a separate raft-node quarantines its data, its member record is moved away too. So only the
     // presence of quarantined data shows that it was a member.
     const wasMember =
@@ -79,9 +78,8 @@ export function chooseRequestedRole(input: StartInput): RequestedRole {
       membership.state === "active" ||
       (flags.isSeparateNode && directory.hasQuarantined === true) ||
       flags.requestedRole === "return";
-    // After a site failover, a former member returns as a standby, even if the operator has removed it since.
-    // As a voter it would move a vote back to the lost site.
-    return wasMember && isClusterFailedOver(input) ? "standby" : "voter";
+    // After a site failover, a former member returns as a standby, even if the operator has removed it since. The member is at the site that failed, and that site should not get a vote back.
+    return wasMember && isClusterFailedOver(startInput) ? "standby" : "voter";
   }
   return network?.isFromIncomingConnection === true ? "return" : flags.requestedRole;
 }

@@ -17,11 +17,11 @@ type FirstRunIds = Pick<Identity, "memberId" | "clusterId" | "origin">;
  *   members, the flags, etcd or the list of members.
  */
 export function startFirstRun(
-  input: StartInput,
+  startInput: StartInput,
   ids: FirstRunIds,
   idSource: "admitted" | "listed" = "listed",
 ): Step {
-  const { flags, directory } = input;
+  const { flags, directory } = startInput;
   const { record } = directory;
   const { identity, membership } = record;
   const { memberId, clusterId } = ids;
@@ -31,16 +31,15 @@ export function startFirstRun(
     record.lineage?.clusterId === clusterId &&
     record.directoryId !== undefined &&
     (idSource === "admitted" ? membership.state === "admitted" : !hasRequestedId(membership));
-  if (!isIdentityStored) return storeIdentity(input, ids, idSource === "admitted");
+  if (!isIdentityStored) return storeIdentity(startInput, ids, idSource === "admitted");
   const lineage = lineageOf(record, clusterId);
-  // `--force-new-cluster` has no effect on a first run. The flag is recorded as used, so that it has no
-  // effect at the next start either.
-  const forceFlagRecord = flags.forceNewCluster ? { clusterId, token: flags.explicitCluster } : undefined;
-  const warnings = forceFlagRecord ? ([{ kind: "force-ignored", because: "joining" }] as const) : [];
+  // `--force-new-cluster` has no effect on a first run. The flag is still recorded as used, because it acts only once. Otherwise it would take effect at the next start.
+  const usedForceFlag = flags.forceNewCluster ? { clusterId, token: flags.explicitCluster } : undefined;
+  const warnings = usedForceFlag ? ([{ kind: "force-ignored", because: "joining" }] as const) : [];
   return (
-    updateOwnBroker(input, lineage) ?? {
+    updateOwnBroker(startInput, lineage) ?? {
       kind: "run",
-      identity: { ...identity, forced: forceFlagRecord },
+      identity: { ...identity, forced: usedForceFlag },
       lineage,
       data: "create",
       warnings,
@@ -48,8 +47,8 @@ export function startFirstRun(
   );
 }
 
-function storeIdentity(input: StartInput, ids: FirstRunIds, isAdmitted: boolean): Step {
-  const { flags, directory, responses, network, randomIds } = input;
+function storeIdentity(startInput: StartInput, ids: FirstRunIds, isAdmitted: boolean): Step {
+  const { flags, directory, responses, network, randomIds } = startInput;
   const { record } = directory;
   const { memberId, clusterId } = ids;
   const { hasRun = false, peers = [] } = record.identity ?? {};
@@ -61,8 +60,7 @@ function storeIdentity(input: StartInput, ids: FirstRunIds, isAdmitted: boolean)
     identity: { name: flags.name, cluster: network?.cluster ?? flags.cluster, ...ids, hasRun, peers },
     lineage: lineageOf(record, clusterId),
   };
-  // An initial member needs nothing from its peers: its lineage was stored together with the bootstrap
-  // agreement.
+  // An initial member needn't ask its peers for the cluster's lineage, because it stored the lineage when it agreed to the bootstrap.
   if (record.agreement !== undefined && !isAdmitted) return write(newRecord);
 
   if (responses.notices === undefined) return ask({ about: "notices" });
@@ -70,17 +68,14 @@ function storeIdentity(input: StartInput, ids: FirstRunIds, isAdmitted: boolean)
   // which restore point wins.
   if (haveDifferentRestorePoints(responses.notices)) return wait({ kind: "restored-apart" });
   const [trustedNotice, ...otherNotices] = trustedNotices(responses.notices, clusterId, isAdmitted);
-  // Two different clusters with this cluster id are running, and the member list that gave this member its id
-  // may have come from either of them.
+  // Two different clusters with this cluster id are running. This member got its member id from a member list, but can't tell which of the two clusters sent that list. So it waits.
   if (otherNotices.some((other) => !isOfCluster(other, trustedNotice!.lineage)))
     return wait({ kind: "two-clusters" });
   const lineage: Lineage = trustedNotice?.lineage ?? {
     ...newRecord.lineage!,
     ancestors: network?.ancestors ?? [],
   };
-  // If the cluster is a clone, the member list that this member will receive has the addresses of the
-  // original cluster. So the member adopts its peers' list of vacated (former) addresses, which it must not
-  // dial.
+  // If the cluster is a clone (started from copied disks), its member list still has the addresses of the original cluster. This member must not dial those. So it copies its peers' list of vacated (former) addresses.
   const vacated = mergeVacated(responses.notices.filter((notice) => isOfCluster(notice, lineage)));
   return write(
     withAddresses({ ...newRecord, lineage }, { vacated: vacated.length > 0 ? vacated : undefined }),
@@ -88,10 +83,7 @@ function storeIdentity(input: StartInput, ids: FirstRunIds, isAdmitted: boolean)
   );
 }
 
-/**
- * Returns the leader notices from which a new member may copy its cluster's lineage (identity and ancestry).
- * They must come from the cluster that gave the member its id.
- */
+/** Returns the leader notices (running members' announcements of term and leader) from which a new member may copy its cluster's lineage. A notice qualifies if it may come from the cluster that gave the member its id. */
 function trustedNotices(
   notices: readonly PeerLeaderNotice[],
   clusterId: bigint,
@@ -101,13 +93,11 @@ function trustedNotices(
   const leaderLookup = findLeader(notices, { clusterId });
   if (leaderLookup.kind !== "leader" || leaderLookup.notice.lineage === undefined)
     return notices.filter(hasThisClusterId);
-  const { notice: leader } = leaderLookup;
-  if (isAdmitted) return [leader];
-  // The member's id came from a member list. The leader of another cluster with the same id may have
-  // confirmed that list, and be unresponsive by now. Its followers still name that leader, so their notices
-  // count too.
+  const { notice: leaderNotice } = leaderLookup;
+  if (isAdmitted) return [leaderNotice];
+  // The member got its id from a member list. That list may have come from another cluster with the same cluster id, whose leader no longer responds. That leader's followers still name it in their notices, so those notices are returned too.
   const noticesNamingOtherLeader = notices.filter(
-    (notice) => (notice.leader ?? leader.sender) !== leader.sender,
+    (notice) => (notice.leader ?? leaderNotice.sender) !== leaderNotice.sender,
   );
-  return [leader, ...noticesNamingOtherLeader.filter(hasThisClusterId)];
+  return [leaderNotice, ...noticesNamingOtherLeader.filter(hasThisClusterId)];
 }

@@ -4,13 +4,11 @@ import { startFirstRun } from "./first-run";
 import { queryMemberList, findOwnId, hasOwnUrls, hasEverStarted, healOrRefuse } from "./listed-member";
 import { joinRestoredCluster } from "./restored-cluster";
 
-/** The evidence that the cluster has run without this initial member's current data directory. */
+/** The evidence that the cluster has run before, and that this initial member's current data directory had no part in it. */
 export interface EarlierRun {
-  /**
-   * True if this initial member was part of the cluster, and has lost its disk. False if that is unknown, and
-   * only the member list can show it.
-   */
+  /** True if this initial member is known to have been part of the cluster, and so has lost its disk. If false, it may still have been: the member list has to be checked. */
   readonly hasLostData: boolean;
+  /** The members that have the cluster's data. */
   readonly copies: readonly MemberWithData[];
 }
 
@@ -18,57 +16,48 @@ export interface EarlierRun {
  * Returns the next step of an initial member with an empty directory, when its cluster turns out to be
  * running already.
  */
-export function joinAsLateInitialMember(input: StartInput, memberId: bigint, earlierRun: EarlierRun): Step {
+export function joinAsLateInitialMember(startInput: StartInput, memberId: bigint, earlierRun: EarlierRun): Step {
   const { hasLostData, copies } = earlierRun;
   const step =
-    (hasLostData ? undefined : joinRestoredCluster(input, memberId)) ??
-    (input.flags.isSeparateNode ? joinAsRaftNode : joinAsMember)(input, memberId, earlierRun);
+    (hasLostData ? undefined : joinRestoredCluster(startInput, memberId)) ??
+    (startInput.flags.isSeparateNode ? joinAsRaftNode : joinAsMember)(startInput, memberId, earlierRun);
   return step ?? wait({ kind: "cluster-has-run", hasLostData, copies });
 }
 
-function joinAsMember(input: StartInput, memberId: bigint, { hasLostData }: EarlierRun): Step | undefined {
+function joinAsMember(startInput: StartInput, memberId: bigint, { hasLostData }: EarlierRun): Step | undefined {
   // An initial member that has lost its data never votes, even if the majority needs it.
   const memberListOrStep = queryMemberList(
-    input,
+    startInput,
     (member) =>
-      !hasEverStarted(member) && (member.id === memberId ? !hasLostData : hasOwnUrls(input, member)),
+      !hasEverStarted(member) && (member.id === memberId ? !hasLostData : hasOwnUrls(startInput, member)),
   );
   if (memberListOrStep === undefined || "kind" in memberListOrStep) return memberListOrStep;
   const initialMember = memberListOrStep.members.find(({ id }) => id === memberId);
   // The initial member may have been removed and added again, which gave it a new id.
-  const self = initialMember ?? memberListOrStep.members.find((member) => hasOwnUrls(input, member));
-  if (self === undefined || hasEverStarted(self) || (initialMember !== undefined && hasLostData))
-    return healOrRefuse(input, self?.id);
-  if (initialMember !== undefined && lacksResponseOfRunningMember(input)) return undefined;
-  // This initial member has never run, but it starts like a member that joins. If two empty members started
-  // as initial members, they could elect one of themselves, and ignore a third initial member that has
-  // restored data.
-  return startFirstRun(input, { memberId: self.id, clusterId: memberListOrStep.clusterId, origin: "joined" });
+  const ownListEntry = initialMember ?? memberListOrStep.members.find((member) => hasOwnUrls(startInput, member));
+  if (ownListEntry === undefined || hasEverStarted(ownListEntry) || (initialMember !== undefined && hasLostData))
+    return healOrRefuse(startInput, ownListEntry?.id);
+  if (initialMember !== undefined && lacksResponseOfRunningMember(startInput)) return undefined;
+  // This initial member has never run, but it starts as a joining member and not as an initial one. Otherwise two empty initial members could elect one of themselves, and ignore a third initial member that has restored data.
+  return startFirstRun(startInput, { memberId: ownListEntry.id, clusterId: memberListOrStep.clusterId, origin: "joined" });
 }
 
-/**
- * Returns the next step of a separate raft-node that is an initial member and finds its cluster running
- * already. Its broker permissions don't allow it to request a member list that a majority has confirmed.
- */
+/** Returns the next step of an initial member that finds its cluster running already, if that member is a separate raft-node. Such a raft-node lacks the NATS permission to request a quorum-confirmed member list. */
 function joinAsRaftNode(
-  input: StartInput,
+  startInput: StartInput,
   memberId: bigint,
   { hasLostData, copies }: EarlierRun,
 ): Step | undefined {
-  const { notices = [] } = input.responses;
+  const { notices = [] } = startInput.responses;
   const hasLeader =
     notices.some(({ leader }) => leader !== undefined) || copies.some(({ copy }) => copy?.hasLeader);
   if (!hasLeader) return undefined;
-  if (hasLostData || input.flags.explicitIds !== undefined) return healOrRefuse(input, memberId);
-  // No agreement names this initial member, so it may have been left out, or removed and added again.
-  return lacksResponseOfRunningMember(input) ? undefined : findOwnId(input, memberId);
+  if (hasLostData || startInput.flags.explicitIds !== undefined) return healOrRefuse(startInput, memberId);
+  // The initial members' bootstrap agreement doesn't name this member. So the member may have been left out of the bootstrap, or removed and added again.
+  return lacksResponseOfRunningMember(startInput) ? undefined : findOwnId(startInput, memberId);
 }
 
-/**
- * Whether an initial member runs, but has not said what it knows about this member's data directory. It may
- * be the only one that knows of a lost disk. Its response may be late. Or, after a swap of volumes, an empty
- * member has responded under its id.
- */
+/** Whether another initial member is running, but has not yet said what it knows about this member's data directory. That other member may be the only one that knows that this member has lost a disk. Its response can be missing for two reasons: it is late, or an empty member has responded under its id after a swap of volumes. */
 function lacksResponseOfRunningMember({
   responses: { initialMembers = [], notices = [] },
 }: StartInput): boolean {

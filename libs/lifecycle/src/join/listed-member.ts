@@ -16,37 +16,36 @@ import { requestAdmission, joinUnderNewId } from "./admission";
 import { startFirstRun } from "./first-run";
 
 /** Returns the next step of a member or a raft-node that an operator has added with `member add`. */
-export function joinAsAdded(input: StartInput): Step {
-  if (!input.flags.isSeparateNode) return joinByPeerUrls(input);
-  const ids = input.flags.explicitIds ?? input.directory.record.identity;
-  return ids === undefined ? findOwnId(input) : joinById(input, ids);
+export function joinAsAdded(startInput: StartInput): Step {
+  if (!startInput.flags.isSeparateNode) return joinByPeerUrls(startInput);
+  const ids = startInput.flags.explicitIds ?? startInput.directory.record.identity;
+  return ids === undefined ? findOwnId(startInput) : joinById(startInput, ids);
 }
 
 /** Joins as the member that has this process's peer URLs in the member list. */
-function joinByPeerUrls(input: StartInput): Step {
-  const isSelf = (member: ListedMember): boolean => hasOwnUrls(input, member);
-  const memberListOrStep = queryMemberList(input, isSelf);
+function joinByPeerUrls(startInput: StartInput): Step {
+  const isSelf = (member: ListedMember): boolean => hasOwnUrls(startInput, member);
+  const memberListOrStep = queryMemberList(startInput, isSelf);
   if (memberListOrStep === undefined) return wait({ kind: "member-id-unknown" });
   if ("kind" in memberListOrStep) return memberListOrStep;
-  const self = memberListOrStep.members.find(isSelf);
-  if (self === undefined || hasEverStarted(self)) return healOrRefuse(input, self?.id);
-  return startFirstRun(input, { memberId: self.id, clusterId: memberListOrStep.clusterId, origin: "joined" });
+  const ownListEntry = memberListOrStep.members.find(isSelf);
+  if (ownListEntry === undefined || hasEverStarted(ownListEntry)) return healOrRefuse(startInput, ownListEntry?.id);
+  return startFirstRun(startInput, { memberId: ownListEntry.id, clusterId: memberListOrStep.clusterId, origin: "joined" });
 }
 
 /** Joins a raft-node that knows its ids, after asking its peers whether it has run before. */
 function joinById(
-  input: StartInput,
+  startInput: StartInput,
   { memberId, clusterId }: Pick<Identity, "memberId" | "clusterId">,
 ): Step {
-  const { flags, directory, responses, randomIds } = input;
+  const { flags, directory, responses, randomIds } = startInput;
   const { notices, runHistory } = responses;
-  const startWithThisId = (): Step => startFirstRun(input, { memberId, clusterId, origin: "joined" });
-  // A stored identity means that a first start was interrupted. That start is resumed, unless the member has
-  // since run in another directory, for example in the bare mount point while this volume was not mounted.
-  const isResumed = directory.record.identity !== undefined;
+  const startWithThisId = (): Step => startFirstRun(startInput, { memberId, clusterId, origin: "joined" });
+  // A stored identity means that a first start was interrupted. That start is resumed, unless the member has since run with another directory. That can happen if this volume was not mounted, so that the member used the empty mount point.
+  const isResumingFirstStart = directory.record.identity !== undefined;
   if (notices === undefined) return ask({ about: "notices" });
   const peerIds = notices.filter((notice) => isOfCluster(notice, { clusterId })).map(({ sender }) => sender);
-  if (isResumed && peerIds.length === 0) return startWithThisId();
+  if (isResumingFirstStart && peerIds.length === 0) return startWithThisId();
   // The member must wait for a peer, because only the cluster's members know the nonce (`mark`) that
   // distinguishes this cluster from others with the same id. Without the nonce, this member would accept
   // messages from any of them.
@@ -59,49 +58,42 @@ function joinById(
     });
   if (runHistory === undefined)
     return ask({ about: "runHistory", self: memberId, peerIds, clusterIdentity: { clusterId } });
-  // An initial member stores a random directory id before the bootstrap agreement is made. So a directory
-  // without an id can't be the one that the agreement lists: that directory is lost.
+  // An initial member stores a random directory id before the initial members agree to bootstrap. So if this member took part in the bootstrap ("has-founded") and this directory has no id, its original directory is lost.
   const hasLostDirectory = runHistory === "has-founded" && directory.record.directoryId === undefined;
-  if (runHistory === "has-run" || hasLostDirectory) return healOrRefuse(input, memberId);
+  if (runHistory === "has-run" || hasLostDirectory) return healOrRefuse(startInput, memberId);
   // While the cluster has no leader, it may need this member's vote to reach a majority.
   const isNeededForMajority = runHistory !== "unknown" && !notices.some(isFromLeader);
-  if (!flags.autoHeal || isNeededForMajority || isResumed) return startWithThisId();
-  // The member may have replaced itself before (`--auto-heal`), and then lost its data again under that newer
-  // id. In that case the leader knows the member's name, and grants this dry run.
-  const outcome = requestAdmission(input, "dryRun", {
+  if (!flags.autoHeal || isNeededForMajority || isResumingFirstStart) return startWithThisId();
+  // The member may have replaced itself before (`--auto-heal`), and then lost its data again under that newer id. To find out, it asks the leader whether it could rejoin under a new id. The leader grants this dry run if it knows the member's name.
+  const outcome = requestAdmission(startInput, "dryRun", {
     id: randomIds.memberId,
     requestedRole: "return",
     clusterId,
   });
   if (outcome.kind === "pending") return outcome.step;
-  return outcome.kind === "granted" ? joinUnderNewId(input) : startWithThisId();
+  return outcome.kind === "granted" ? joinUnderNewId(startInput) : startWithThisId();
 }
 
-/**
- * Looks up the id of a raft-node that has no `--member-id` in the member list. It searches first for
- * `initialMemberId`, and then for the peer URL that was given to `member add`.
- */
-export function findOwnId(input: StartInput, initialMemberId?: bigint): Step {
-  const { flags, responses } = input;
+/** Finds the id of a raft-node that was started without `--member-id`. It searches the member list, first for `initialMemberId`, and then for the peer URL that was given to `member add`. */
+export function findOwnId(startInput: StartInput, initialMemberId?: bigint): Step {
+  const { flags, responses } = startInput;
   const { notices, reports, runHistory } = responses;
   if (notices === undefined) return ask({ about: "notices" });
   if (reports === undefined)
     return ask({ about: "reports", requiredIds: notices.map(({ sender }) => sender) });
-  // Only member lists from clusters with a leader notice count. A cluster that a failover has replaced is
-  // thereby ignored, because its notices were filtered out earlier.
+  // A member list counts only if its cluster has sent a leader notice (an announcement of term and leader). This excludes a cluster that a failover has replaced, because `withoutReplacedClusters` has removed its notices.
   const memberList = newestReport(
     reports.filter(({ clusterId }) => notices.some((notice) => isOfCluster(notice, { clusterId }))),
   );
-  const self =
+  const ownListEntry =
     memberList?.members.find(({ id }) => id === initialMemberId) ??
-    memberList?.members.find((member) => hasOwnUrls(input, member));
-  if (self !== undefined && runHistory === "has-founded") return healOrRefuse(input, self.id);
-  // With the run history "unknown", `joinById` would assume a first start. But the peers that list this
-  // member may only have been slow to answer, so the member waits instead.
-  if (self !== undefined && runHistory !== "unknown")
-    return joinById(input, { memberId: self.id, clusterId: memberList!.clusterId });
-  if (self === undefined && memberList !== undefined && notices.some(isFromLeader))
-    return healOrRefuse(input, memberList.members.find(({ name }) => name === flags.name)?.id);
+    memberList?.members.find((member) => hasOwnUrls(startInput, member));
+  if (ownListEntry !== undefined && runHistory === "has-founded") return healOrRefuse(startInput, ownListEntry.id);
+  // If the peers can't say whether this member has run ("unknown"), `joinById` would assume a first start. But the peers that list this member may only have been slow to answer, so the member waits instead.
+  if (ownListEntry !== undefined && runHistory !== "unknown")
+    return joinById(startInput, { memberId: ownListEntry.id, clusterId: memberList!.clusterId });
+  if (ownListEntry === undefined && memberList !== undefined && notices.some(isFromLeader))
+    return healOrRefuse(startInput, memberList.members.find(({ name }) => name === flags.name)?.id);
   return wait({ kind: "node-id-unknown", cluster: flags.cluster });
 }
 
@@ -110,15 +102,13 @@ export function findOwnId(input: StartInput, initialMemberId?: bigint): Step {
  *
  * @param formerId The id under which this member has run. `undefined` if the cluster doesn't know it.
  */
-export function healOrRefuse(input: StartInput, formerId: bigint | undefined): Step {
-  const { notices } = input.responses;
+export function healOrRefuse(startInput: StartInput, formerId: bigint | undefined): Step {
+  const { notices } = startInput.responses;
   if (notices === undefined) return ask({ about: "notices" });
   // A cluster that a recovery created takes its former members back even without `--auto-heal`.
-  if (input.flags.autoHeal || isClusterRecovered(input)) return joinUnderNewId(input);
-  // Only the leader notices show whether the cluster comes from a recovery or from `--force-new-cluster`.
-  // There may be none yet because the brokers had not connected when they were requested, so wait and ask
-  // again.
-  if (notices.length === 0 && isAtRenamedBrokers(input)) return wait();
+  if (startInput.flags.autoHeal || isClusterRecovered(startInput)) return joinUnderNewId(startInput);
+  // The brokers' name shows that the cluster comes from a recovery or from `--force-new-cluster`. Only the members' leader notices show from which. If there are none, the brokers may not have been connected yet, so the member waits and asks again.
+  if (notices.length === 0 && isAtRenamedBrokers(startInput)) return wait();
   return refuse(
     formerId === undefined ? { kind: "not-listed" } : { kind: "has-run-before", memberId: formerId },
   );
@@ -156,15 +146,15 @@ export function reportForAwaitedVoter(
   reports: readonly MemberReport[],
   isSelf: (member: ListedMember) => boolean,
 ): MemberReport | undefined {
-  const newest = newestReport(reports);
-  const voters = newest?.members.filter(hasVote) ?? [];
-  const self = voters.find(isSelf);
-  if (self === undefined) return undefined;
+  const newestMemberList = newestReport(reports);
+  const voters = newestMemberList?.members.filter(hasVote) ?? [];
+  const ownListEntry = voters.find(isSelf);
+  if (ownListEntry === undefined) return undefined;
   const respondingVoters = voters.filter(({ id }) => reports.some(({ memberId }) => memberId === id));
-  const majority = majorityOf(voters.length);
-  if (respondingVoters.includes(self) || respondingVoters.length >= majority) return undefined;
-  const expectedVoters = voters.filter((voter) => voter === self || !hasEverStarted(voter));
-  return new Set([...respondingVoters, ...expectedVoters]).size >= majority ? newest : undefined;
+  const majoritySize = majorityOf(voters.length);
+  if (respondingVoters.includes(ownListEntry) || respondingVoters.length >= majoritySize) return undefined;
+  const votersYetToStart = voters.filter((voter) => voter === ownListEntry || !hasEverStarted(voter));
+  return new Set([...respondingVoters, ...votersYetToStart]).size >= majoritySize ? newestMemberList : undefined;
 }
 
 /** Whether a listed member has ever started. A member publishes its client URLs at its first start. */
@@ -176,6 +166,7 @@ export function hasOwnUrls({ flags }: StartInput, { peerUrls }: ListedMember): b
   return peerUrls.toSorted().join() === listedPeerUrls(flags).toSorted().join();
 }
 
+/** Returns the member list of the member that has applied the most log entries. */
 export function newestReport(reports: readonly MemberReport[]): MemberReport | undefined {
   return reports.toSorted((one, other) => other.appliedIndex - one.appliedIndex)[0];
 }

@@ -20,8 +20,8 @@ import { hasOwnUrls, newestReport } from "./listed-member";
  * @returns `undefined` if no restored cluster lists this member, or the leader notices have not been
  *   requested yet.
  */
-export function joinRestoredCluster(input: StartInput, ownId: bigint | undefined): Step | undefined {
-  const { flags, responses } = input;
+export function joinRestoredCluster(startInput: StartInput, ownId: bigint | undefined): Step | undefined {
+  const { flags, responses } = startInput;
   const { notices = [], reports, runHistory } = responses;
   // If two clusters are visible, the member joins the one that has a leader.
   const { lineage } = notices.find(({ leader }) => leader !== undefined) ?? notices[0] ?? {};
@@ -33,18 +33,18 @@ export function joinRestoredCluster(input: StartInput, ownId: bigint | undefined
     return ask({ about: "reports", requiredIds: notices.map(({ sender }) => sender) });
   const isSelf = (member: ListedMember): boolean =>
     ownId === undefined
-      ? member.name === flags.name && (flags.isSeparateNode || hasOwnUrls(input, member))
+      ? member.name === flags.name && (flags.isSeparateNode || hasOwnUrls(startInput, member))
       : member.id === ownId;
-  const self = newestReport(reports.filter((report) => report.clusterId === clusterId))?.members.find(isSelf);
-  if (self === undefined || notices.some(({ sender }) => sender === self.id)) return undefined;
+  const ownListEntry = newestReport(reports.filter((report) => report.clusterId === clusterId))?.members.find(isSelf);
+  if (ownListEntry === undefined || notices.some(({ sender }) => sender === ownListEntry.id)) return undefined;
   if (runHistory === undefined)
     return ask({
       about: "runHistory",
-      self: self.id,
+      self: ownListEntry.id,
       peerIds,
       clusterIdentity: { clusterId, mark: lineage.mark },
     });
   return runHistory === "never-ran"
-    ? startFirstRun(input, { memberId: self.id, clusterId, origin: "joined" })
+    ? startFirstRun(startInput, { memberId: ownListEntry.id, clusterId, origin: "joined" })
     : undefined;
 }

@@ -1,5 +1,4 @@
-// The first builds that took over from etcd left no marker in its subdirectory `member`. These two rules
-// classify the data directories that they left.
+// Old releases took over etcd's data without leaving a marker in etcd's subdirectory `member`. The two functions in this file classify the data directories that those releases left.
 import { compareLogEnds, type LogEnd } from "@quorate/lineage";
 
 /**
@@ -17,11 +16,7 @@ export function wasRenamedByOperator(takeover: {
   );
 }
 
-/**
- * Whether an early build, which wrote no takeover marker, has ignored a replaced `member` directory and kept
- * running with the former data. Switching to the replacement after an upgrade would drop all writes since
- * then.
- */
+/** Whether an old release has ignored that an operator replaced the `member` directory, and has kept running with the former data. (Those releases wrote no takeover marker, so they couldn't notice.) Switching to the replacement now would drop all writes made since it was put there. */
 export function hasIgnoredReplacement(
   directory: { readonly memberDirAddedAt: number; readonly storedIdentity: object | undefined },
   takeover: { readonly hasOriginalTimes: boolean; readonly lastRanAt: number },

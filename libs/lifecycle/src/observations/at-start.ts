@@ -1,17 +1,13 @@
-// What a starting member can observe of other clusters. If a function returns a `HostQuery`, the caller must
-// run that query and call the function again.
+// Functions that tell a starting member about other clusters. If one of them lacks information, it returns a `HostQuery`. The caller must run that query and call the function again.
 import { findAncestor, ANCESTORS_MAX, supersedes, type Lineage } from "@quorate/lineage";
 import type { StartInput, HostQuery } from "../inputs";
 import { lineageOf, vacatedUrls, type Identity } from "../record";
 import { successfulProbes, withoutOriginals } from "./server-infos";
 import { mustReactTo, toForeignMembers, selectSuccessors, type Successor } from "./successors";
 
-/**
- * Returns the visible members of successor clusters: the clusters that a recovery has created to replace this
- * member's cluster. The member to act on comes first.
- */
-export function findSuccessors(input: StartInput, identity: Identity): Successor[] | HostQuery {
-  const { flags, directory, responses } = input;
+/** Returns the visible members of successor clusters: the clusters that a recovery has created to replace this member's cluster. They are sorted by relevance, and the caller reacts to the first one. */
+export function findSuccessors(startInput: StartInput, identity: Identity): Successor[] | HostQuery {
+  const { flags, directory, responses } = startInput;
   const { record } = directory;
   const ownLineage = lineageOf(record, identity.clusterId);
   if (!flags.hasOwnBroker)
@@ -19,7 +15,7 @@ export function findSuccessors(input: StartInput, identity: Identity): Successor
       record.notedSuccessor ? [{ lineage: record.notedSuccessor, where: "" }] : [],
       ownLineage,
     );
-  if (responses.serverInfos === undefined) return serverInfoQuery(input, identity);
+  if (responses.serverInfos === undefined) return serverInfoQuery(startInput, identity);
   const visibleMembers = toForeignMembers(
     withoutOriginals(successfulProbes(responses.serverInfos), record.addresses),
   );
@@ -29,8 +25,8 @@ export function findSuccessors(input: StartInput, identity: Identity): Successor
 }
 
 /** Returns the query for the server info at each peer URL that this member knows. */
-export function serverInfoQuery(input: StartInput, identity: Identity): HostQuery {
-  return { about: "serverInfos", urls: knownUrls(input, identity), purpose: "check" };
+export function serverInfoQuery(startInput: StartInput, identity: Identity): HostQuery {
+  return { about: "serverInfos", urls: knownUrls(startInput, identity), purpose: "check" };
 }
 
 /**
@@ -48,19 +44,15 @@ export function hasSuccessorAtPeers(
   return selectSuccessors(toForeignMembers(successfulProbes(responses.serverInfos)), ownLineage).length > 0;
 }
 
-/**
- * Checks whether this data directory is a clone of a member that is running, and returns that member's peer
- * URL if so. Two brokers with the same server name don't connect, so only a probe can find the original. The
- * probe must run before this process listens itself.
- */
-export function findRunningOriginal(input: StartInput, identity: Identity): string | undefined | HostQuery {
-  const { flags, directory, responses, network } = input;
+/** Checks whether this data directory is a copy of a running member's directory, and returns that member's peer URL if so. Only a probe can find that member, because its broker has the same server name and so won't connect to this one. The probe must run before this process starts to listen. */
+export function findRunningOriginal(startInput: StartInput, identity: Identity): string | undefined | HostQuery {
+  const { flags, directory, responses, network } = startInput;
   if (!flags.hasOwnBroker || network !== undefined) return undefined;
   const ownUrls = [...flags.peerUrls, ...(directory.record.addresses.own ?? [])];
   if (responses.serverInfos === undefined)
     return {
       about: "serverInfos",
-      urls: [...ownUrls, ...knownUrls(input, identity)],
+      urls: [...ownUrls, ...knownUrls(startInput, identity)],
       purpose: "start",
       urlsWithLongTimeout: ownUrls,
     };
@@ -106,17 +98,16 @@ export function isAtRenamedBrokers({ network }: StartInput): boolean {
 }
 
 /**
- * Returns the input without what a recovery has made obsolete. This matters only with external brokers, where
- * two things are corrected. The leader notices of the replaced cluster, which arrive beside those of the new
- * cluster, are dropped. And a raft-node's `--cluster-id`, which still names the original cluster, is replaced
- * by the current id.
+ * Returns the input without information about clusters that a recovery has replaced. Such information occurs only with external brokers, which the old and the new cluster share. Two things change:
+ * - The leader notices of the replaced cluster are dropped.
+ * - A raft-node's `--cluster-id`, which still names the original cluster, is replaced by the current id.
  */
-export function withoutReplacedClusters(input: StartInput): StartInput {
-  const { flags, directory, responses } = input;
-  if (flags.hasOwnBroker) return input;
-  const notices = responses.notices?.filter(({ lineage }) => !isSuperseded(lineage, input));
+export function withoutReplacedClusters(startInput: StartInput): StartInput {
+  const { flags, directory, responses } = startInput;
+  if (flags.hasOwnBroker) return startInput;
+  const notices = responses.notices?.filter(({ lineage }) => !isSuperseded(lineage, startInput));
   const filteredInput = {
-    ...input,
+    ...startInput,
     responses: notices === undefined ? responses : { ...responses, notices },
   };
   const successorLineage = findSuccessorOfExplicitId(filteredInput);
@@ -140,10 +131,9 @@ function findSuccessorOfExplicitId({
     lineage !== undefined && findAncestor(lineage, explicitIds) !== undefined;
   if (record.membership.state !== "active")
     return responses.notices?.map(({ lineage }) => lineage).find(replacesExplicitId);
-  // A lineage lists at most `ANCESTORS_MAX` replaced clusters, so after many recoveries it may no longer list
-  // the id in `--cluster-id`. The member id still shows whether these are the right data.
-  const mayHaveDroppedId = record.lineage?.ancestors.length === ANCESTORS_MAX && !forceNewCluster;
-  return replacesExplicitId(record.lineage) || mayHaveDroppedId ? record.lineage : undefined;
+  // A lineage lists at most `ANCESTORS_MAX` replaced clusters. After many recoveries, it may no longer list the cluster in `--cluster-id`. So a full list is accepted without that id. The member id still shows whether these are the right data.
+  const mayHaveDroppedOldClusterId = record.lineage?.ancestors.length === ANCESTORS_MAX && !forceNewCluster;
+  return replacesExplicitId(record.lineage) || mayHaveDroppedOldClusterId ? record.lineage : undefined;
 }
 
 function isSuperseded(
@@ -151,8 +141,7 @@ function isSuperseded(
   { responses: { notices = [] }, directory }: StartInput,
 ): boolean {
   const knownLineages = [directory.record.notedSuccessor, ...notices.map((notice) => notice.lineage)];
-  // A cluster that has kept taking writes after a recovery is not replaced by it, and records that in
-  // `outlived`. Not every member of the cluster knows this yet, so prefer the lineage of a member that does.
+  // A cluster that has kept taking writes after a recovery is not replaced by that recovery. Its lineage records this in the field `outlived`. Some members of that cluster may not have the field yet, so a lineage that has it is preferred.
   const bestInformedLineage =
     knownLineages.find(
       (candidate) => candidate?.outlived !== undefined && candidate.clusterId === lineage?.clusterId,

@@ -5,15 +5,9 @@ import { findOriginal, successfulProbes, withoutOriginals } from "./server-infos
 import { isOfCluster } from "./leaders";
 import { peerNotices } from "./peers";
 
-/**
- * Another cluster of the same name, other than one that a recovery created to replace this cluster. `where`
- * is the peer URL or the name of a member of the other cluster.
- */
+/** Another cluster of the same name. Successor clusters (those that a recovery created to replace this cluster) are handled separately. `where` is the peer URL or the name of a member of the other cluster. */
 export type ForeignCluster =
-  /**
-   * A cluster that this cluster has replaced in a recovery. If `yields` is true, its members will join this
-   * cluster or stop serving. Otherwise it has kept serving.
-   */
+  /** A cluster that this cluster has replaced in a recovery. If `yields` is true, the replaced cluster gives way: its members will join this cluster or stop serving. If false, the replaced cluster has kept serving. */
   | { readonly kind: "predecessor"; readonly where: string; readonly yields: boolean }
   /**
    * Neither cluster has replaced the other. That includes the members that `--force-new-cluster` or a restore
@@ -44,8 +38,8 @@ export function foreignClusterOnSameBrokers({
 }
 
 /** Returns a cluster whose brokers aren't connected to this member's. */
-export function foreignClusterOnOtherBrokers(input: ReviewInput): ForeignCluster | undefined {
-  const { flags, cluster, lineage, record, responses } = input;
+export function foreignClusterOnOtherBrokers(reviewInput: ReviewInput): ForeignCluster | undefined {
+  const { flags, cluster, lineage, record, responses } = reviewInput;
   const ownBrokerCluster = flags.brokerClusterName(cluster, lineage.clusterId);
   const isOtherCluster = (brokers: BrokerName): boolean =>
     brokers.cluster === cluster && brokers.brokerCluster !== ownBrokerCluster;
@@ -53,17 +47,17 @@ export function foreignClusterOnOtherBrokers(input: ReviewInput): ForeignCluster
   const foreignServers = withoutOriginals(serverInfos, record.addresses).filter(isOtherCluster);
   const incomingBroker = responses.callers?.find(isOtherCluster);
   if (foreignServers[0] !== undefined)
-    return classifyForeignCluster(input, foreignServers[0], foreignServers[0].url, foreignServers);
+    return classifyForeignCluster(reviewInput, foreignServers[0], foreignServers[0].url, foreignServers);
   if (incomingBroker !== undefined)
     return classifyForeignCluster(
-      input,
+      reviewInput,
       incomingBroker,
       `the brokers named ${incomingBroker.brokerCluster}`,
       foreignServers,
     );
   const originalUrl = findOriginal(serverInfos, record.addresses, ownBrokerCluster);
   if (originalUrl !== undefined) return { kind: "original", where: originalUrl };
-  return input.isDialedByClone === true ? { kind: "clone" } : undefined;
+  return reviewInput.isDialedByClone === true ? { kind: "clone" } : undefined;
 }
 
 /**
@@ -72,40 +66,34 @@ export function foreignClusterOnOtherBrokers(input: ReviewInput): ForeignCluster
  * @param foreignServers The members of other clusters that respond at known addresses.
  */
 function classifyForeignCluster(
-  input: ReviewInput,
+  reviewInput: ReviewInput,
   brokerName: BrokerName,
   location: string,
   foreignServers: readonly PeerServerInfo[],
 ): ForeignCluster {
-  const { flags, cluster, lineage, record } = input;
+  const { flags, cluster, lineage, record } = reviewInput;
   const isForeignClusterId = (clusterId: bigint): boolean =>
     flags.brokerClusterName(cluster, clusterId) === brokerName.brokerCluster;
-  // The cluster that a recovery has replaced sends its split-brain reports only to the members that it knows.
-  // A member that joined later gets none, and learns of that cluster from the reply ("used") in a peer's
-  // leader notice.
-  const hasPeerRepliedToPredecessor = peerNotices(input).some(
+  // The cluster that a recovery has replaced sends its split-brain reports only to the members that it knows. A member that joined later gets no such report. It learns of the replaced cluster from a peer instead: the peer's leader notice carries the peer's reply to the report (state "used").
+  const hasPeerRepliedToPredecessor = peerNotices(reviewInput).some(
     ({ sideReport }) => sideReport?.state === "used" && isForeignClusterId(sideReport.about),
   );
   if (hasPeerRepliedToPredecessor) return { kind: "predecessor", where: location, yields: true };
   const ancestor = lineage.ancestors.find(({ clusterId }) => isForeignClusterId(clusterId));
   if (ancestor !== undefined) return { kind: "predecessor", where: location, yields: continuesLog(ancestor) };
 
-  // A server info (NATS `INFO`) doesn't say whether its cluster has a leader, so the code below guesses.
-  // Members that `--force-new-cluster` or a restore has left behind can have a leader only if they are a
-  // majority. Any other cluster was itself forced or recovered, and such a cluster has a leader from the
-  // start.
+  // A server info (NATS `INFO`) doesn't say whether its cluster has a leader, so the code below guesses. If the other cluster consists of old members that `--force-new-cluster` or a restore has left behind, it can have a leader only if they are a majority. Otherwise the other cluster was itself forced or recovered, and has had a leader from its start.
   const foreignMemberNames = new Set(foreignServers.map((serverInfo) => serverInfo.name));
   const { forcedFrom } = record.addresses;
   if (forcedFrom !== undefined && forcedFrom.voters.length > 0 && isForeignClusterId(forcedFrom.clusterId)) {
     const mayHaveLeader = includesMajority(forcedFrom.voters, (voter) => foreignMemberNames.has(voter.name));
     return { kind: "unrelated", where: location, mayHaveLeader };
   }
-  const isOriginallyBootstrapped = brokerName.brokerCluster === cluster;
-  // This cluster was restored. If the other cluster comes from a recovery and doesn't list this one as
-  // replaced, then it dates from before the restore.
+  const isForeignClusterNeverForcedOrRecovered = brokerName.brokerCluster === cluster;
+  // True if this cluster was restored, and the other cluster comes from a recovery. That recovery doesn't list this cluster as replaced, so it happened before the restore.
   const precedesRestore =
     lineage.restoredIndex !== undefined && (foreignServers[0]?.ancestors.length ?? 0) > 0;
-  const isLeftBehind = isOriginallyBootstrapped || precedesRestore;
+  const isLeftBehind = isForeignClusterNeverForcedOrRecovered || precedesRestore;
   const mayHaveLeader =
     !isLeftBehind || isMajority(foreignMemberNames.size, Math.max(3, flags.initialMembers.length));
   return { kind: "unrelated", where: location, mayHaveLeader };

@@ -29,12 +29,12 @@ export function findLeader(
   notices: readonly PeerLeaderNotice[],
   clusterIdentity: ClusterIdentity | undefined,
 ): { readonly kind: "leader"; readonly notice: PeerLeaderNotice } | NoLeader {
-  const ownNotices = notices.filter((notice) => isOfCluster(notice, clusterIdentity));
-  const leaders = ownNotices.filter(isFromLeader).sort((a, b) => b.term - a.term);
-  const [newestLeader] = leaders;
+  const ownClusterNotices = notices.filter((notice) => isOfCluster(notice, clusterIdentity));
+  const noticesFromLeaders = ownClusterNotices.filter(isFromLeader).sort((a, b) => b.term - a.term);
+  const [newestLeader] = noticesFromLeaders;
   if (newestLeader === undefined)
-    return { kind: "no-leader", reachable: ownNotices.map(({ name }) => name).sort() };
-  const otherClusterLeader = leaders.find((leader) => !isOfCluster(leader, newestLeader.lineage));
+    return { kind: "no-leader", reachable: ownClusterNotices.map(({ name }) => name).sort() };
+  const otherClusterLeader = noticesFromLeaders.find((leader) => !isOfCluster(leader, newestLeader.lineage));
   return otherClusterLeader === undefined
     ? { kind: "leader", notice: newestLeader }
     : { kind: "two-leaders", names: [newestLeader.name, otherClusterLeader.name] };

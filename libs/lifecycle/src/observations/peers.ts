@@ -9,20 +9,18 @@ import { isFromLeader, isOfCluster } from "./leaders";
  */
 export interface PeerObservations {
   readonly hasLeader: boolean;
-  /** Whether none of the peers knows of a client write since the recovery. */
+  /** Whether every peer reports that no client has written since the recovery that created this cluster. */
   readonly knowOfNoClientWrite: boolean;
   /**
    * Set if a peer has stopped serving (is fenced) because of a split brain. Identifies the recovery that
    * created the other side.
    */
   readonly fencedBy: RecoveryId | undefined;
-  /**
-   * The recoveries that, according to the peers, don't replace this cluster, because it has taken writes
-   * since they were confirmed.
-   */
+  /** The recoveries that the peers report as void. Each was meant to replace this cluster, but this cluster has taken writes since the operator confirmed it. */
   readonly outlived: readonly RecoveryId[];
   /** The other clusters of the same name that peers have seen, and that may have a leader. */
   readonly rivals: readonly OtherCluster[];
+  /** The current and former peer URLs that each peer announces. */
   readonly announcements: readonly AddressAnnouncement[];
 }
 
@@ -36,8 +34,8 @@ export interface AddressAnnouncement {
   readonly vacated?: readonly VacatedAddress[] | undefined;
 }
 
-export function observePeers(input: ReviewInput): PeerObservations {
-  const notices = peerNotices(input);
+export function observePeers(reviewInput: ReviewInput): PeerObservations {
+  const notices = peerNotices(reviewInput);
   const fencedPeerReport = notices.find(({ sideReport }) => sideReport?.state === "fenced")?.sideReport;
   return {
     hasLeader: notices.some(isFromLeader),
@@ -61,8 +59,8 @@ export function peerNotices({
 }
 
 /** Returns the peer URLs that the other members of this cluster advertise in their notices. */
-export function advertisedPeerUrls(input: ReviewInput): string[] {
-  return peerNotices(input).flatMap(({ peerUrls = [] }) => peerUrls);
+export function advertisedPeerUrls(reviewInput: ReviewInput): string[] {
+  return peerNotices(reviewInput).flatMap(({ peerUrls = [] }) => peerUrls);
 }
 
 /**
@@ -70,6 +68,6 @@ export function advertisedPeerUrls(input: ReviewInput): string[] {
  * the URLs in its stored member record instead.
  */
 export function listedUrls({ record, members }: Pick<RunningMember, "record" | "members">): string[] {
-  const listed = members.flatMap(({ peerUrls }) => peerUrls);
-  return listed.length > 0 ? listed : [...(record.identity?.peers ?? []), ...(record.addresses.rejoin ?? [])];
+  const urlsInMemberList = members.flatMap(({ peerUrls }) => peerUrls);
+  return urlsInMemberList.length > 0 ? urlsInMemberList : [...(record.identity?.peers ?? []), ...(record.addresses.rejoin ?? [])];
 }

@@ -20,7 +20,7 @@ export function isFreshRestore({
   return lineage.origin !== undefined && ownStatus.lastIndex <= (lineage.restoredIndex ?? -1);
 }
 
-/** Like {@link isFreshRestore}, for another member. */
+/** Whether the sender of this leader notice belongs to a restored cluster that has not had a leader yet. */
 function isFromFreshRestore({ lineage, term }: PeerLeaderNotice): boolean {
   return lineage?.origin !== undefined && term <= RESTORED_TERM;
 }
@@ -36,24 +36,24 @@ export function haveDifferentRestorePoints(notices: readonly PeerLeaderNotice[])
  * Returns the last leader notice of each member that was restored to a different point in time than this
  * member, and so belongs to a different cluster.
  */
-export function findOtherRestores(input: ReviewInput): PeerLeaderNotice[] {
-  const { lineage, members, responses } = input;
+export function findOtherRestores(reviewInput: ReviewInput): PeerLeaderNotice[] {
+  const { lineage, members, responses } = reviewInput;
   const { notices = [] } = responses;
-  const runningMembers = notices.filter(
+  const runningMemberNotices = notices.filter(
     (notice) =>
       !isOfCluster(notice, lineage) &&
       !supersedes(lineage, notice.lineage!) &&
-      (isFromFreshRestore(notice) || isFreshRestore(input)),
+      (isFromFreshRestore(notice) || isFreshRestore(reviewInput)),
   );
   // Stopping a member that was restored to another point doesn't resolve the conflict. The member is still
   // reported until it joins this cluster, or is removed.
-  const stoppedMembers = (input.otherRestores ?? []).filter(
+  const stoppedMemberNotices = (reviewInput.otherRestores ?? []).filter(
     (notice) =>
       isFromFreshRestore(notice) &&
       members.some(({ id }) => id === notice.sender) &&
       !notices.some(({ sender }) => sender === notice.sender),
   );
-  return [...runningMembers, ...stoppedMembers];
+  return [...runningMemberNotices, ...stoppedMemberNotices];
 }
 
 /**
@@ -62,11 +62,11 @@ export function findOtherRestores(input: ReviewInput): PeerLeaderNotice[] {
  * @param otherRestores The result of {@link findOtherRestores}.
  */
 export function groupByRestorePoint(
-  input: ReviewInput,
+  reviewInput: ReviewInput,
   otherRestores: readonly PeerLeaderNotice[],
 ): RestoredSide[] {
-  const { flags, lineage } = input;
-  const ownClusterMembers = [flags, ...peerNotices(input)].map(({ name }) => ({ name, lineage }));
+  const { flags, lineage } = reviewInput;
+  const ownClusterMembers = [flags, ...peerNotices(reviewInput)].map(({ name }) => ({ name, lineage }));
   const allMembers: { readonly name: string; readonly lineage?: Lineage | undefined }[] = [
     ...ownClusterMembers,
     ...otherRestores,

@@ -32,11 +32,9 @@ export interface ForeignMember {
  * member's cluster.
  */
 export interface Successor extends ForeignMember {
+  /** Identifies the recovery that created the successor cluster. */
   readonly recovery: OtherSide;
-  /**
-   * The operator has accepted the loss of this cluster's writes up to this time. `undefined` if the recovery
-   * was made by an early build, which recorded no time.
-   */
+  /** The operator has accepted losing the writes that this member's cluster took up to this time. `undefined` if an old release made the recovery and recorded no time. */
   readonly lossConfirmedUntil: number | undefined;
   /**
    * The branch point: the last entry of this cluster's log that the recovery carried over into the successor
@@ -58,10 +56,7 @@ export interface Successor extends ForeignMember {
    *   first revision always counts as "unknown", because its recovery can't be cancelled.
    */
   readonly beganWith: "predecessor-log" | "common-ancestor" | "unknown";
-  /**
-   * Whether the recovery may have been meant to replace a different cluster with the same id. That is
-   * possible if the recovery knew this cluster only by its id, or only from a backup.
-   */
+  /** Whether the recovery may have been meant to replace not this member's cluster, but another one with the same id. That is possible if the recovery knew only the id of the cluster to replace, or knew that cluster only from a backup. */
   readonly mayTargetOtherCluster: boolean;
 }
 
@@ -74,12 +69,9 @@ export function toForeignMembers(serverInfos: readonly PeerServerInfo[]): Foreig
 }
 
 /**
- * Returns those `members` that belong to a successor cluster, one that a recovery has created to replace the
- * cluster `ownLineage`.
+ * Returns those `members` that belong to a successor cluster, one that a recovery has created to replace the cluster `ownLineage`.
  *
- * The newest cluster comes first. Within a cluster, the member that knows the operator's latest confirmation
- * comes first. Successors that `ownLineage` has already outlived (by taking writes after the recovery) come
- * last, so that they don't hide a recovery that still needs a reaction.
+ * Members of the newest cluster come first. Within a cluster, members are sorted by when the operator last confirmed the recovery, as far as each member knows, latest first. A recovery is void if `ownLineage` has taken writes after it. Members of such a recovery's cluster come last, so that they don't hide a recovery that still needs a reaction.
  */
 export function selectSuccessors(members: readonly ForeignMember[], ownLineage: Lineage): Successor[] {
   const successors = members
@@ -98,11 +90,7 @@ export function selectSuccessors(members: readonly ForeignMember[], ownLineage: 
   );
 }
 
-/**
- * Whether this cluster must react to a successor cluster, which claims to replace it. It need not react if an
- * operator has restored it on purpose, and the recovery may have been meant for a different cluster with the
- * same id.
- */
+/** Whether this cluster must react to a successor cluster, which claims to replace it. The claim is ignored only if two things hold: an operator has restored this cluster on purpose, and the recovery may have been meant for a different cluster with the same id. */
 export function mustReactTo(
   { mayTargetOtherCluster }: Successor,
   { etcdRestore }: MemberRecord,
@@ -124,9 +112,7 @@ function toSuccessor(member: ForeignMember, ownAsAncestor: Ancestor, ownLineage:
     recovery: { ...recoveryIdOf(lineage), nextRevision: lineage.ancestors[0]?.nextRevision },
     lossConfirmedUntil: ownAsAncestor.replacedAt,
     fork: ownAsAncestor.fork,
-    // The successor may result from several recoveries in a row. A later one may have restored a backup or
-    // other copy, which starts a new log. So the successor must also have been made directly from this
-    // cluster's data.
+    // The successor cluster may result from several recoveries in a row. A later recovery may have started from a backup or another copy, and so have begun a new log. Therefore the successor continues this cluster's log only if it was made directly from this cluster's data.
     continuesLog: isSourceOf(lineage, ownAsAncestor) && continuesLog(ownAsAncestor),
     isFailover: ownAsAncestor.isFailover === true,
     beganWith: classifyInitialData(lineage, ownAsAncestor, ownLineage),
@@ -143,9 +129,9 @@ function classifyInitialData(
   if (successorSource?.nextRevision === undefined || successorSource.fork === undefined) return "unknown";
   if (isSourceOf(successor, ownAsAncestor)) return "predecessor-log";
   const [ownSource] = ownLineage.ancestors;
-  const coversSuccessorSource =
+  const hasAllInitialDataOfSuccessor =
     ownSource?.fork !== undefined &&
     isSameCluster(ownSource, successorSource) &&
     compareLogEnds(ownSource.fork, successorSource.fork) >= 0;
-  return coversSuccessorSource ? "common-ancestor" : "unknown";
+  return hasAllInitialDataOfSuccessor ? "common-ancestor" : "unknown";
 }

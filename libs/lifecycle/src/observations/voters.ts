@@ -5,18 +5,18 @@ import type { InitialMemberResponse, MemberWithData, ReviewInput } from "../inpu
 export interface VoterObservations {
   /** The voters that have data of this cluster. */
   readonly copies: readonly MemberWithData[];
-  /** The voters that belong to a cluster of the same name that began without this member's data. */
+  /** The voters that belong to another cluster of the same name. That cluster was bootstrapped without this member's data. */
   readonly inOtherCluster: readonly MemberWithData[];
-  /** The voters that have lost their disks, and wait. */
+  /** The names of the voters that have lost their data, and wait with an empty directory. */
   readonly empty: readonly string[];
   readonly unresponsive: readonly string[];
 }
 
-export function observeVoters(input: ReviewInput): VoterObservations {
-  const { initialMembers = [] } = input.responses;
+export function observeVoters(reviewInput: ReviewInput): VoterObservations {
+  const { initialMembers = [] } = reviewInput.responses;
   const startedVoters = initialMembers.flatMap(({ id, name, response }) =>
     response?.kind === "begun"
-      ? [{ name, copy: response.copy, isOther: isOfOtherCluster(id, response, input) }]
+      ? [{ name, copy: response.copy, isOther: isOfOtherCluster(id, response, reviewInput) }]
       : [],
   );
   const namesByResponseKind = (kind: "empty" | undefined): string[] =>
@@ -34,17 +34,13 @@ function isOfOtherCluster(
   { copy, agreement: peerAgreement }: Extract<InitialMemberResponse, { kind: "begun" }>,
   { lineage, record: { agreement } }: ReviewInput,
 ): boolean {
-  // An initial member that is still restoring `--initial-backup` reports only the bootstrap agreement. The
-  // cluster id in the agreement differs from the restored cluster's id, so an id that matches our own
-  // agreement says nothing.
+  // An initial member that is still restoring `--initial-backup` reports only the cluster id on which the initial members agreed at bootstrap. The restored cluster gets a different id. So if the reported id equals the one in this member's own agreement, the peer's cluster counts as unknown.
   const clusterIdentity =
     copy ?? (peerAgreement?.clusterId === agreement?.clusterId ? undefined : peerAgreement);
-  // The voter belongs to a cluster that a recovery has replaced with this one. This member's state may still
-  // list such former voters. They don't count as another cluster, because they must join this one.
+  // A voter whose cluster this cluster has replaced in a recovery doesn't count as being in another cluster, because that voter must join this one. This member's state may still list such former voters.
   if (clusterIdentity !== undefined && findAncestor(lineage, clusterIdentity) !== undefined) return false;
   if (clusterIdentity !== undefined && !isSameCluster(clusterIdentity, lineage)) return true;
-  // If the clusters have no nonce (`mark`), two clusters with the same id differ only in the directory ids of
-  // their bootstrap agreements.
+  // Two clusters with the same id may lack the nonce (`mark`) that tells them apart. They then differ only in the data directory ids that their initial members recorded at bootstrap.
   const ownDirectoryId = agreement?.directories.get(id);
   const peerDirectoryId = peerAgreement?.directories.get(id);
   return ownDirectoryId !== undefined && peerDirectoryId !== undefined && ownDirectoryId !== peerDirectoryId;

@@ -16,17 +16,11 @@ import {
 } from "./successors";
 import { observeVoters, type VoterObservations } from "./voters";
 
-/**
- * What a running member observes of its peers and of other clusters in one periodic review. The form is the
- * same with an embedded broker and with external brokers.
- */
+/** What a running member observes of its peers and of other clusters in one of its periodic checks. The fields are the same whether the member uses an embedded broker or external brokers. */
 export interface Observations {
   readonly peers: PeerObservations;
   readonly voters: VoterObservations;
-  /**
-   * The visible members of successor clusters: the clusters that a recovery has created to replace this one.
-   * The member to act on comes first.
-   */
+  /** The visible members of successor clusters: the clusters that a recovery has created to replace this one. They are sorted by relevance, and this member reacts to the first one. */
   readonly successorClusterMembers: readonly Successor[];
   /**
    * A member of a cluster that claims to have replaced this one in a recovery. The claim is ignored, because
@@ -37,14 +31,11 @@ export interface Observations {
   readonly sideReports: readonly ReceivedSideReport[];
   readonly foreignClusterOnSameBrokers: ForeignCluster | undefined;
   readonly foreignClusterOnOtherBrokers: ForeignCluster | undefined;
-  /**
-   * An unrelated cluster of the same name that a peer has detected. The other side of a split brain is left
-   * out, even if a peer calls it unrelated because that peer hasn't received its split-brain report yet.
-   */
+  /** An unrelated cluster of the same name that a peer has detected. This is never the other side of a split brain. (A peer may wrongly call that side unrelated, until the peer has received that side's split-brain report.) */
   readonly thirdCluster: OtherCluster | undefined;
   /** The addresses at which this member's own broker answers. */
   readonly selfUrls: readonly string[];
-  /** The only addresses that the broker may dial. Set only while these data may be a clone. */
+  /** The only addresses that the broker may dial. Set only while this member may be a clone (started from a copied disk). */
   readonly safeUrls: readonly string[] | undefined;
 }
 
@@ -58,33 +49,33 @@ export interface ReceivedSideReport extends SideReport {
   readonly where: string | undefined;
   /** Whether a member that leaves this cluster would find the sender's cluster. */
   readonly canBeJoined: boolean;
-  /** Whether the sender's cluster receives all leader notices of this cluster, as on shared brokers. */
+  /** Whether the sender's cluster receives all leader notices of this cluster. That is so if both clusters share external brokers. */
   readonly readsNotices: boolean;
 }
 
-export function observe(input: ReviewInput): Observations {
-  const { flags, cluster, record, lineage, responses } = input;
+export function observe(reviewInput: ReviewInput): Observations {
+  const { flags, cluster, record, lineage, responses } = reviewInput;
   const serverInfos = successfulProbes(responses.serverInfos);
-  const peers = observePeers(input);
-  const successorClusterMembers = selectSuccessors(visibleMembers(input), lineage);
-  const sideReports = collectSideReports(input);
+  const peers = observePeers(reviewInput);
+  const successorClusterMembers = selectSuccessors(visibleMembers(reviewInput), lineage);
+  const sideReports = collectSideReports(reviewInput);
   const hasSentSideReport = ({ url }: OtherCluster): boolean =>
     sideReports.some(({ urls }) => urls.includes(url));
   return {
     peers,
-    voters: observeVoters(input),
+    voters: observeVoters(reviewInput),
     successorClusterMembers: successorClusterMembers.filter((successor) =>
       mustReactTo(successor, record, lineage),
     ),
     ignoredSuccessor: successorClusterMembers.find((successor) => !mustReactTo(successor, record, lineage)),
     sideReports,
-    foreignClusterOnSameBrokers: foreignClusterOnSameBrokers(input),
-    foreignClusterOnOtherBrokers: foreignClusterOnOtherBrokers(input),
+    foreignClusterOnSameBrokers: foreignClusterOnSameBrokers(reviewInput),
+    foreignClusterOnOtherBrokers: foreignClusterOnOtherBrokers(reviewInput),
     thirdCluster: peers.rivals.find((rival) => rival.isUnrelated === true && !hasSentSideReport(rival)),
     selfUrls: serverInfos.flatMap(({ url, isSelf }) => (isSelf === true ? url : [])),
     safeUrls: mayBeClone(record.addresses)
       ? safeUrlsToDial(
-          listedUrls(input),
+          listedUrls(reviewInput),
           serverInfos,
           record.addresses,
           flags.brokerClusterName(cluster, lineage.clusterId),

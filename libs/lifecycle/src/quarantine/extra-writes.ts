@@ -4,17 +4,12 @@ import { findLeader } from "../observations";
 import { lineageOf, type ExtraWrites, type MemberRecord, type Retired } from "../record";
 import { ask, write, type Step } from "../step";
 
-/** Describes the writes from `fromRevision` to the end of the data. */
+/** Returns the range of revisions from `fromRevision` to the last revision in the member's data. */
 export function describeExtraWrites(data: QueryResponses["ownData"], fromRevision?: number): ExtraWrites {
   return data === "unreadable" ? {} : { fromRevision, toRevision: data.revision };
 }
 
-/**
- * Checks whether this member's retired data (intact, but barred from voting) have writes that the cluster it
- * is about to join may lack. If so, returns the step that records these writes. The check is needed when
- * three clusters are involved: the data may have been retired because of one cluster, while the member now
- * joins another.
- */
+/** Checks whether this member's retired data (intact, but barred from voting) have writes that are missing in the cluster that the member is about to join. If they may have, returns the step that records those writes. The check is needed because the member may join a different cluster than the one that caused its data to be retired. */
 export function recordExtraWrites(
   { directory: { record }, responses }: StartInput,
   retirement: Retired,
@@ -38,10 +33,7 @@ export function recordExtraWrites(
   return write({ ...record, retirement: { ...retirement, extraWrites: describeExtraWrites(ownData) } });
 }
 
-/**
- * If the recovery that created this member's cluster was cancelled, returns the data from which that recovery
- * started. A cancelled recovery's cluster has taken no write, so the member has nothing beyond those data.
- */
+/** If the recovery that created this member's cluster was cancelled, returns the data from which that recovery started. The member has no other writes, because a recovery is cancelled only if its cluster has taken none. */
 function sourcesIfCancelled({ cancellation }: MemberRecord, ownLineage: Lineage): Copy[] {
   if (cancellation.state !== "cancelled" || cancellation.recovery.clusterId !== ownLineage.clusterId)
     return [];

@@ -15,16 +15,16 @@ const DISK_SPACE_RETRY_MS = 2000;
  *
  * @returns `undefined` if the data are safe to vote with.
  */
-export function healUnusableData(input: StartInput, identity: Identity): Step | undefined {
-  const { flags, directory, responses } = input;
+export function healUnusableData(startInput: StartInput, identity: Identity): Step | undefined {
+  const { flags, directory, responses } = startInput;
   const { corruption } = directory;
   const retirement = retirementIn(directory.record, identity.clusterId);
-  const dataProblem = findDataProblem(input, retirement);
+  const dataProblem = findDataProblem(startInput, retirement);
   if (dataProblem === undefined) return undefined;
-  const recordStep = retirement && recordDivergedWrites(input, retirement);
+  const recordStep = retirement && recordDivergedWrites(startInput, retirement);
   if (recordStep !== undefined) return recordStep;
   if (!flags.autoHeal || corruption?.isOnlyCopy === true)
-    return refuse(chooseRefusal(input, identity, retirement));
+    return refuse(chooseRefusal(startInput, identity, retirement));
 
   const isLogUsable =
     corruption?.part === "state" && directory.contents !== "log-lost" && retirement === undefined;
@@ -37,7 +37,7 @@ export function healUnusableData(input: StartInput, identity: Identity): Step | 
   // and needs no consent from the leader. It fetches the state again once it runs.
   if (isLogUsable)
     return { kind: "quarantine", part: "state", warning: { kind: "state-quarantined", dataProblem } };
-  return connectAsMember(input, identity) ?? quarantineLog(input, identity, dataProblem);
+  return connectAsMember(startInput, identity) ?? quarantineLog(startInput, identity, dataProblem);
 }
 
 /**
@@ -45,24 +45,22 @@ export function healUnusableData(input: StartInput, identity: Identity): Step | 
  * member again under a new id. Until then the log stays in place, because a cluster without a majority may
  * still need it for a recovery.
  */
-function quarantineLog(input: StartInput, identity: Identity, dataProblem: UnusableDataReason): Step {
-  const { flags, directory, responses, randomIds, network } = input;
+function quarantineLog(startInput: StartInput, identity: Identity, dataProblem: UnusableDataReason): Step {
+  const { flags, directory, responses, randomIds, network } = startInput;
   const { corruption, record } = directory;
   const retiredId = dataProblem.kind === "retired" ? identity.memberId : undefined;
-  const request = {
+  const admissionRequest = {
     id: randomIds.memberId,
     requestedRole: flags.requestedRole,
     formerId: corruption === undefined ? retiredId : corruption.memberId,
     clusterId: identity.clusterId,
     committed: responses.ownData === "unreadable" ? undefined : responses.ownData?.committed,
   };
-  const outcome = requestAdmission(input, "dryRun", request, dataProblem);
+  const outcome = requestAdmission(startInput, "dryRun", admissionRequest, dataProblem);
   if (outcome.kind === "pending") return outcome.step;
   if (outcome.kind === "refused")
     return refuse({ kind: "healing-refused", verdict: outcome.verdict, dataProblem });
-  // The stored identity survives the quarantine, so two things are saved in it now. `hasRun` tells later
-  // starts that the empty directory means lost data. And the peers that must not be dialed are removed,
-  // because the list of vacated (former) addresses that blocks them is moved away with the data.
+  // The stored identity survives the quarantine, so it is updated first, in two ways. `hasRun` is set, which tells later starts that the empty directory means lost data. Peers that must not be dialed are removed, because the list that blocks them now is moved away with the data.
   const peers = identity.peers.filter((url) => network?.blockedUrls?.includes(url) !== true);
   if (flags.explicitIds === undefined && (!identity.hasRun || peers.length < identity.peers.length))
     return write({ ...record, identity: { ...identity, hasRun: true, peers } });

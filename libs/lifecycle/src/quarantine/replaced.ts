@@ -12,21 +12,21 @@ import { recordExtraWrites } from "./extra-writes";
  * Then the data are moved aside (quarantined), and the empty member joins under a new id. This needs no
  * `--auto-heal`, because the operator has already decided by running the recovery.
  */
-export function quarantineReplacedData(input: StartInput, retirement: Retired): Step {
-  const searchStep = findClusterToRejoin(input);
+export function quarantineReplacedData(startInput: StartInput, retirement: Retired): Step {
+  const searchStep = findClusterToRejoin(startInput);
   if (searchStep !== undefined) return searchStep;
-  const outcome = requestAdmission(input, "dryRun", {
-    id: input.randomIds.memberId,
-    requestedRole: chooseRequestedRole(input),
+  const outcome = requestAdmission(startInput, "dryRun", {
+    id: startInput.randomIds.memberId,
+    requestedRole: chooseRequestedRole(startInput),
   });
   if (outcome.kind === "pending") return outcome.step;
   if (outcome.kind === "refused") return refuse({ kind: "rejoin-refused", verdict: outcome.verdict });
-  const cause = quarantineCause(input);
+  const cause = quarantineCause(startInput);
   const warning = { kind: "member-quarantined", after: cause, extraWrites: retirement.extraWrites } as const;
-  return recordExtraWrites(input, retirement) ?? { kind: "quarantine", part: "member", warning };
+  return recordExtraWrites(startInput, retirement) ?? { kind: "quarantine", part: "member", warning };
 }
 
-function quarantineCause(input: StartInput): "cancellation" | "failover" | "recovery" {
-  if (input.directory.record.cancellation.state === "cancelled") return "cancellation";
-  return isClusterFailedOver(input) ? "failover" : "recovery";
+function quarantineCause(startInput: StartInput): "cancellation" | "failover" | "recovery" {
+  if (startInput.directory.record.cancellation.state === "cancelled") return "cancellation";
+  return isClusterFailedOver(startInput) ? "failover" : "recovery";
 }

@@ -1,5 +1,4 @@
-// Functions that change a member record. They are shared by the lifecycle decisions, the code that carries
-// those out, and the simulation tests.
+// Functions that change a member record. The lifecycle's decisions use them, and so do the code that carries out those decisions and the simulation tests.
 import { ANCESTORS_MAX, type Lineage, type RecoveryId } from "@quorate/lineage";
 import type { Addresses } from "./addresses";
 import type { Identity } from "./identity";
@@ -21,10 +20,7 @@ export type RecordChange =
   | { readonly kind: "check-cancellation"; readonly predecessorUrls: readonly string[] }
   | { readonly kind: "note-successor"; readonly successor: Lineage }
   | { readonly kind: "set-addresses"; readonly addresses: Addresses }
-  /**
-   * The member has found a leader. That proves two things: the cluster lists this member, and no proposed
-   * failover has replaced the cluster.
-   */
+  /** The member has found a leader. That proves that the cluster lists this member. It also proves that no failover proposed to this member has replaced the cluster. */
   | { readonly kind: "found-leader" };
 
 export function applyChange(record: MemberRecord, change: RecordChange): MemberRecord {
@@ -39,9 +35,7 @@ export function applyChange(record: MemberRecord, change: RecordChange): MemberR
     }
     case "fence": {
       const { own: ownLineage, otherSide } = change;
-      // This cluster stops serving, so gateways and backups must prefer the other side of the split brain.
-      // They would prefer a cluster that lists the other side's recovery in `outlived`, so that entry is
-      // removed.
+      // This cluster stops serving, so gateways and backups must prefer the other side of the split brain. But they prefer this cluster as long as its `outlived` list marks the other side's recovery as void. So that entry is removed from the list.
       const outlivedRecoveries = ownLineage.outlived?.filter(
         ({ clusterId }) => clusterId !== otherSide.clusterId,
       );

@@ -20,10 +20,7 @@ export type RecordStates = { readonly [Machine in MachineName]: MemberRecord[Mac
 
 type Invariant = readonly [rule: string, holds: (record: MemberRecord) => boolean];
 
-/**
- * The invariants that must hold when one of the member record's state machines enters a state. They are
- * checked only on entry, because an operator may change the files later.
- */
+/** For each state machine of the member record, the invariant that must hold when it enters a state. An invariant is checked only on entry, because an operator may change the files later. */
 const ENTRY_INVARIANTS: {
   readonly [Machine in MachineName]: Partial<Record<RecordStates[Machine], Invariant>>;
 } = {
@@ -79,15 +76,15 @@ export function recordStatesOf(record: MemberRecord, clusterId: bigint | undefin
  */
 export function checkTransitions(before: RecordStates, after: RecordStates, record: MemberRecord): void {
   for (const machine of Object.keys(STATE_MACHINES) as MachineName[]) {
-    const from = before[machine];
-    const to = after[machine];
-    if (from === to) continue;
+    const oldState = before[machine];
+    const newState = after[machine];
+    if (oldState === newState) continue;
     const transitions: StateMachine<{ state: string }> = STATE_MACHINES[machine];
     const isAllowedTransition = transitions.some(
-      ([sources, target]) => target === to && sources.includes(from),
+      ([sources, target]) => target === newState && sources.includes(oldState),
     );
-    invariant(isAllowedTransition, "a record changes only as its tables allow", { machine, from, to });
-    const entryInvariant = (ENTRY_INVARIANTS[machine] as Partial<Record<string, Invariant>>)[to];
+    invariant(isAllowedTransition, "a record changes only as its tables allow", { machine, from: oldState, to: newState });
+    const entryInvariant = (ENTRY_INVARIANTS[machine] as Partial<Record<string, Invariant>>)[newState];
     if (entryInvariant === undefined) continue;
     const [rule, holds] = entryInvariant;
     invariant(holds(record), rule);

@@ -14,11 +14,7 @@ export interface Identity {
   readonly hasRun: boolean;
   /** The last known peer URLs of the other members. */
   readonly peers: readonly string[];
-  /**
-   * Set if the last start had `--force-new-cluster`. `token` is the `--initial-cluster-token` of that start.
-   * `clusterId` is the id of the new cluster. It equals the member's own cluster id once the flag has taken
-   * effect.
-   */
+  /** Set if the last start had `--force-new-cluster`. `token` is the `--initial-cluster-token` of that start. `clusterId` is the id of the cluster that the flag creates. Once the flag has taken effect, that id equals the `clusterId` of this identity. */
   readonly forced?: { readonly clusterId: bigint; readonly token?: string | undefined } | undefined;
 }
 

@@ -17,13 +17,16 @@ import type { Retired, Retirement } from "./retirement";
 import type { Side, SplitBrain } from "./split-brain";
 
 export interface MemberRecord {
+  /** How far this directory has come in becoming a member of a cluster. */
   readonly membership: Membership;
   /**
    * Whether the data are retired: intact, but barred from voting. Read this field with {@link retirementIn},
    * which checks the cluster id.
    */
   readonly retirement: Retirement;
+  /** How far the member has come in switching its data to a cluster that a recovery created. */
   readonly recovery: Recovery;
+  /** How far the member has come in cancelling a recovery and returning to the former cluster. */
   readonly cancellation: Cancellation;
   /**
    * Whether the member is in a split brain. Read it with {@link splitBrainIn}, which checks the cluster id.
@@ -47,16 +50,9 @@ export interface MemberRecord {
    */
   readonly agreement?: BootstrapAgreement | undefined;
   readonly addresses: Addresses;
-  /**
-   * The lineage of a successor cluster (one that a recovery created to replace this member's cluster) that
-   * the running member has seen on external brokers. It is stored for the next start, which could not find
-   * that cluster by probing peer URLs.
-   */
+  /** The lineage of a successor cluster: one that a recovery created to replace this member's cluster. A running member stores it when it sees that cluster on external brokers. The next start needs it, because with external brokers it can't find that cluster by probing peer URLs. */
   readonly notedSuccessor?: Lineage | undefined;
-  /**
-   * The cluster ids of site failovers that were proposed to this member. Such a failover may have created its
-   * cluster already, so the next failover replaces these clusters too.
-   */
+  /** For each site failover that was proposed to this member, the id of the cluster that it would create. Such a cluster may exist already, so the next failover replaces these clusters too. */
   readonly proposedFailovers?: readonly bigint[] | undefined;
   readonly etcdRestore: EtcdRestore;
 }
@@ -68,18 +64,13 @@ export interface EtcdRestore {
    * restored these data on purpose, so the member doesn't give them up to join the recovered cluster.
    */
   readonly revivedClusterId?: bigint | undefined;
-  /**
-   * Set if the last start wrote a marker into the restored etcd database, or found no such database. A
-   * restored database without the marker was then put here after that start.
-   */
+  /** Set if every restored etcd database that was here at the last start has Quorate's restore marker. A restored database without the marker is then known to have been put here after that start. */
   readonly isMarked?: boolean | undefined;
-  /**
-   * The modification time of the restored etcd database, in milliseconds. A file backup from before the
-   * marker was written lacks the marker but has this time, so it isn't mistaken for a new restore.
-   */
+  /** The modification time of the restored etcd database, in milliseconds. It identifies a file-level backup of that database that was made before Quorate wrote its restore marker. Without this time, such a copy would be mistaken for a new restore. */
   readonly writtenAt?: number | undefined;
 }
 
+/** The initial state of the member record's state machines, except `membership`. */
 export const NONE = { state: "none" } as const;
 
 /** The record of an empty directory. */

@@ -1,16 +1,10 @@
 import type { Lineage } from "@quorate/lineage";
 import type { StateMachine } from "./state-machine";
 
-/**
- * How far the member has come in switching its data to a cluster that a recovery created, when that cluster
- * continues the member's Raft log.
- */
+/** How far the member has come in switching its data to a cluster that a recovery created. Only used if that cluster continues the member's Raft log. */
 export type Recovery =
   | { readonly state: "none" }
-  /**
-   * The cluster id in the data is being changed, as the recovery intent `order` instructs. A starting member
-   * finishes this before anything else, and then enters the state `next`.
-   */
+  /** The cluster id in the data is being changed. `order` is the stored instruction for that change. A starting member finishes the change before anything else, and then enters the state `next`. */
   | { readonly state: "applying"; readonly order: RecoveryIntent; readonly next: "none" | "following" }
   /**
    * The data now have the new cluster's id, but that cluster's member list may lack this member. So the
@@ -23,6 +17,7 @@ export type Recovery =
  * `recovery/in-place.ts`.
  */
 export interface RecoveryIntent {
+  /** The lineage of the new cluster. */
   readonly lineage: Lineage;
   /**
    * Whether this member is the *source* of the recovery: the member whose data the operator has chosen. The
@@ -36,6 +31,7 @@ export interface RecoveryIntent {
    * list.
    */
   readonly peerUrls?: readonly string[] | undefined;
+  /** The peer URLs of the replaced cluster's members, which the new cluster keeps dialing. */
   readonly formerPeers?: readonly string[] | undefined;
   /**
    * Set if the new cluster may not list this member, so that the member must afterwards ask the leader to add
@@ -44,10 +40,7 @@ export interface RecoveryIntent {
   readonly mayBeUnlisted?: boolean | undefined;
 }
 
-/**
- * The allowed transitions of {@link Recovery}. The member on which `quorate recover` runs never enters
- * "applying", because that command stores its recovery intent in a separate file, not in the member record.
- */
+/** The allowed transitions of {@link Recovery}. The member on which `quorate recover` runs never enters "applying". That command stores its instruction in a separate file, and not in the member record. */
 export const RECOVERY: StateMachine<Recovery> = [
   [["none", "following"], "applying", "it meets a successor, or is the source of a failover"],
   [["applying"], "following", "done, and it may be unlisted"],

@@ -28,10 +28,7 @@ export type RetirementCause =
    */
   | { readonly state: "diverged"; readonly fromIndex?: number | undefined }
   | { readonly state: "removed" }
-  /**
-   * The member must join another cluster. Either a recovery has replaced its cluster, or the recovery that
-   * created its cluster was cancelled and it returns to the former one.
-   */
+  /** The member must join another cluster, for one of two reasons. Either a recovery has replaced its cluster. Or the recovery that created its cluster was cancelled, so that the member returns to the former cluster. */
   | { readonly state: "replaced" };
 
 /**

@@ -1,7 +1,4 @@
-/**
- * The transition table of one state machine of the record. Staying in a state is always allowed. `decide`
- * checks each of its writes against the table, and the simulation checks every change.
- */
+/** The transition table of one of the member record's state machines. Staying in a state is always allowed. The startup logic (`decide`) checks each record that it writes against the table. The simulation tests check every change. */
 export type StateMachine<State extends { readonly state: string }> = readonly (readonly [
   from: readonly State["state"][],
   to: State["state"],

@@ -11,21 +11,18 @@ import { ask, refuse, type RecoveryStep } from "./steps";
  * @param splitBrainSide Set if this machine's member has stopped serving because of a split brain.
  */
 export function chooseCopy(
-  input: RecoveryInput,
+  recoveryInput: RecoveryInput,
   splitBrainSide: SplitBrainSide | undefined,
 ): CopyChoice | RecoveryStep {
-  const survey = confirmQuorumLoss(input, splitBrainSide !== undefined);
+  const survey = confirmQuorumLoss(recoveryInput, splitBrainSide !== undefined);
   if ("kind" in survey) return survey;
-  const copyOrStep = pickCopy(survey, input.options, splitBrainSide !== undefined);
+  const copyOrStep = pickCopy(survey, recoveryInput.options, splitBrainSide !== undefined);
   const choiceOrStep =
-    "kind" in copyOrStep ? copyOrStep : assignDirectory(input, survey, copyOrStep, splitBrainSide);
+    "kind" in copyOrStep ? copyOrStep : assignDirectory(recoveryInput, survey, copyOrStep, splitBrainSide);
   return "kind" in choiceOrStep ? { ...choiceOrStep, survey } : choiceOrStep;
 }
 
-/**
- * Checks that the cluster has really lost its quorum, and then returns the survey of its members and backups.
- * Otherwise returns a query or a refusal.
- */
+/** Checks that the cluster has really lost its quorum. If so, returns the survey: what was found of the cluster's members and backups. Otherwise returns a query or a refusal. */
 function confirmQuorumLoss({ responses }: RecoveryInput, isFenced: boolean): Survey | RecoveryStep {
   if (responses.survey === undefined) return ask({ about: "survey" });
   const survey = responses.laterSurvey ?? responses.survey;
@@ -53,13 +50,13 @@ function pickCopy(
   isFenced: boolean,
 ): SurveyedCopy | RecoveryStep {
   const localCopy = keepsThisSide === true ? copies.find(isActiveLocalCopy) : undefined;
-  const candidates = copies.filter(
+  const candidateCopies = copies.filter(
     ({ lineage }) => localCopy === undefined || isSameCluster(lineage, localCopy.lineage),
   );
-  const chosen = mostUpToDateFirst(candidates).find(
+  const chosenCopy = mostUpToDateFirst(candidateCopies).find(
     ({ name }) => requestedCopyName === undefined || name === requestedCopyName,
   );
-  if (chosen === undefined)
+  if (chosenCopy === undefined)
     return refuse(
       requestedCopyName === undefined
         ? { kind: "no-copy" }
@@ -67,30 +64,29 @@ function pickCopy(
     );
 
   const unqueriedMemberNames = unreadableSources.filter(({ mayRun }) => mayRun).map(({ name }) => name);
-  // In a split brain, processes at the listed addresses may belong to the other side. So a fenced member
-  // doesn't insist on querying them.
+  // In a split brain, the processes at the addresses in the member list may belong to the other side. So on the fenced side, the recovery goes on even if they could not be queried.
   if (unqueriedMemberNames.length > 0 && requestedCopyName === undefined && !isFenced)
-    return refuse({ kind: "members-not-asked", members: unqueriedMemberNames, chosen: chosen.name });
+    return refuse({ kind: "members-not-asked", members: unqueriedMemberNames, chosen: chosenCopy.name });
   if (
     requestedCopyName === undefined &&
-    candidates.some(({ lineage }) => supersedes(lineage, chosen.lineage))
+    candidateCopies.some(({ lineage }) => supersedes(lineage, chosenCopy.lineage))
   )
-    return refuse({ kind: "no-newest-cluster", copies: newestOfEachCluster(candidates) });
-  const isBackup = chosen.backupCreatedAt !== undefined;
-  if (chosen.directory === undefined && !isBackup)
-    return refuse({ kind: "copy-elsewhere", member: chosen.name });
+    return refuse({ kind: "no-newest-cluster", copies: newestOfEachCluster(candidateCopies) });
+  const isBackup = chosenCopy.backupCreatedAt !== undefined;
+  if (chosenCopy.directory === undefined && !isBackup)
+    return refuse({ kind: "copy-elsewhere", member: chosenCopy.name });
   const instructionsToRead = unreadableSources.flatMap(({ howToRead = [], highestRevision = Infinity }) =>
-    !isBackup && highestRevision <= chosen.revision ? [] : howToRead,
+    !isBackup && highestRevision <= chosenCopy.revision ? [] : howToRead,
   );
   if (instructionsToRead.length > 0 && requestedCopyName === undefined && keepsThisSide !== true)
-    return refuse({ kind: "unreadable-copies", instructionsToRead, chosen: chosen.name });
-  return chosen;
+    return refuse({ kind: "unreadable-copies", instructionsToRead, chosen: chosenCopy.name });
+  return chosenCopy;
 }
 
 function newestOfEachCluster(copies: readonly SurveyedCopy[]): string[] {
-  const ranked = mostUpToDateFirst(copies);
-  return ranked
-    .filter((copy) => ranked.find(({ lineage }) => isSameCluster(lineage, copy.lineage)) === copy)
+  const rankedCopies = mostUpToDateFirst(copies);
+  return rankedCopies
+    .filter((copy) => rankedCopies.find(({ lineage }) => isSameCluster(lineage, copy.lineage)) === copy)
     .map(({ name }) => name);
 }
 
@@ -106,21 +102,17 @@ function assignDirectory(
   const directory = directories.find(({ path }) => path === chosen.directory) ?? directories[0]!;
   const otherSide =
     options.keep === true ? (splitBrainSide?.otherSide ?? findOtherSide(survey, chosen)) : undefined;
-  const isInPlace = isActiveLocalCopy(chosen) && chosen.isLogShort !== true;
-  if (otherSide !== undefined && !isInPlace) return refuse({ kind: "keep-needs-intact-data" });
+  const canContinueLogInPlace = isActiveLocalCopy(chosen) && chosen.isLogShort !== true;
+  if (otherSide !== undefined && !canContinueLogInPlace) return refuse({ kind: "keep-needs-intact-data" });
   const { path, record, hasEtcdData } = directory;
   if (hasEtcdData && record.identity?.hasRun !== true) return refuse({ kind: "etcd-data", path });
   const member = findMember(directory, chosen, survey, options.name);
   if (member === undefined)
     return refuse({ kind: "unknown-member", path, members: survey.members.map(({ name }) => name) });
-  return { survey, chosen, directory, member, isInPlace, otherSide };
+  return { survey, chosen, directory, member, isInPlace: canContinueLogInPlace, otherSide };
 }
 
-/**
- * Finds the other side of a split brain among the surveyed members. This is needed for a member that has been
- * stopped since the failover: it has recorded no split brain, but the other side's members respond to the
- * survey.
- */
+/** Finds the other side of a split brain among the members that `quorate recover` has queried. This is needed if the local member has been stopped since the failover, because it has then recorded no split brain itself. */
 function findOtherSide({ copies }: Survey, chosen: SurveyedCopy): Ancestor | undefined {
   const otherLineage = copies.find(
     ({ memberId, lineage }) => memberId !== undefined && !isSameCluster(lineage, chosen.lineage),
@@ -154,6 +146,7 @@ function findMember(
   };
 }
 
+/** Whether the copy is in a data directory on this machine, and has not been quarantined. */
 function isActiveLocalCopy({ directory, quarantined }: SurveyedCopy): boolean {
   return directory !== undefined && quarantined === undefined;
 }

@@ -23,11 +23,11 @@ import { isFullyRead, mayBeAlive, findNewNote, type WitnessReading } from "./wit
  * Returns the next step of `quorate recover`. If a decision lacks information, the step is a query. The
  * caller runs the query, and calls this function again with the response.
  */
-export function planRecovery(input: RecoveryInput): RecoveryStep {
-  const { directories, options, confirmedPlan } = input;
+export function planRecovery(recoveryInput: RecoveryInput): RecoveryStep {
+  const { directories, options, confirmedPlan } = recoveryInput;
   const splitBrainSide = directories.map(findSplitBrainSide).find((candidate) => candidate !== undefined);
   if (confirmedPlan !== undefined)
-    return revalidatePlan(input, confirmedPlan, splitBrainSide) ?? executeStep(input, confirmedPlan);
+    return revalidatePlan(recoveryInput, confirmedPlan, splitBrainSide) ?? executeStep(recoveryInput, confirmedPlan);
 
   const directoryWithUnfinishedRecovery = directories.find(
     ({ hasUnfinishedRecovery }) => hasUnfinishedRecovery,
@@ -35,10 +35,10 @@ export function planRecovery(input: RecoveryInput): RecoveryStep {
   if (directoryWithUnfinishedRecovery !== undefined)
     return { kind: "finish", directory: directoryWithUnfinishedRecovery };
   if (splitBrainSide !== undefined && options.keep !== true) return refuse({ kind: "split-brain" });
-  if (splitBrainSide?.isFenced === false) return planKeep(input, splitBrainSide);
-  const choice = chooseCopy(input, splitBrainSide);
+  if (splitBrainSide?.isFenced === false) return planKeep(recoveryInput, splitBrainSide);
+  const choice = chooseCopy(recoveryInput, splitBrainSide);
   if ("kind" in choice) return choice;
-  return { ...planNewCluster(input, choice), survey: choice.survey };
+  return { ...planNewCluster(recoveryInput, choice), survey: choice.survey };
 }
 
 function findSplitBrainSide(directory: RecoveryDirectory): SplitBrainSide | undefined {
@@ -55,22 +55,22 @@ function findSplitBrainSide(directory: RecoveryDirectory): SplitBrainSide | unde
 }
 
 /** Plans `--keep` on the serving side of a split brain, which needs no new cluster. */
-function planKeep(input: RecoveryInput, side: SplitBrainSide): RecoveryStep {
-  if (input.options.use !== undefined) return refuse({ kind: "use-on-serving-side" });
-  return propose(input, { kind: "keep-side", ...side });
+function planKeep(recoveryInput: RecoveryInput, side: SplitBrainSide): RecoveryStep {
+  if (recoveryInput.options.use !== undefined) return refuse({ kind: "use-on-serving-side" });
+  return propose(recoveryInput, { kind: "keep-side", ...side });
 }
 
-function planNewCluster(input: RecoveryInput, choice: CopyChoice): RecoveryStep {
-  const { options, responses } = input;
+function planNewCluster(recoveryInput: RecoveryInput, choice: CopyChoice): RecoveryStep {
+  const { options, responses } = recoveryInput;
   const { survey, chosen, directory, otherSide } = choice;
-  const firstReading = responses.witness;
-  if (firstReading === undefined) return ask({ about: "witness", survey, directory });
-  if (responses.laterWitness === undefined && isFullyRead(firstReading) && mayBeAlive(firstReading, survey))
-    return ask({ about: "laterWitness", survey, directory, before: firstReading });
-  const witnessReading = responses.laterWitness ?? firstReading;
-  const newNoteRefusal = refuseAfterNewNote(firstReading, witnessReading, survey);
+  const firstWitnessReading = responses.witness;
+  if (firstWitnessReading === undefined) return ask({ about: "witness", survey, directory });
+  if (responses.laterWitness === undefined && isFullyRead(firstWitnessReading) && mayBeAlive(firstWitnessReading, survey))
+    return ask({ about: "laterWitness", survey, directory, before: firstWitnessReading });
+  const witnessReading = responses.laterWitness ?? firstWitnessReading;
+  const refusalForLiveVoter = refuseAfterNewNote(firstWitnessReading, witnessReading, survey);
   const isClone = mayBeClone(directory.record.addresses);
-  if (newNoteRefusal !== undefined && !isClone) return newNoteRefusal;
+  if (refusalForLiveVoter !== undefined && !isClone) return refusalForLiveVoter;
 
   const cleanStopNotes = findCleanStopNotes(witnessReading, chosen, survey.members);
   const unreadableSources = survey.gaps.filter(
@@ -79,38 +79,36 @@ function planNewCluster(input: RecoveryInput, choice: CopyChoice): RecoveryStep 
   const plan: NewClusterPlan = {
     kind: "new-cluster",
     ...choice,
-    revision: firstRevision(input, choice),
+    revision: firstRevision(recoveryInput, choice),
     losses: reportLosses(chosen, { ...survey, gaps: unreadableSources }, otherSide !== undefined),
     witness: witnessReading,
     finding: evaluateWitness(witnessReading, chosen, survey.members),
-    clone: isClone ? { isOriginalAlive: newNoteRefusal !== undefined } : undefined,
+    clone: isClone ? { isOriginalAlive: refusalForLiveVoter !== undefined } : undefined,
   };
   const isCopyExplicit = options.use !== undefined || options.keep === true;
   if (!isFullyRead(witnessReading) && !isCopyExplicit && !isClone)
     return { ...refuse({ kind: "unreadable-witness", chosen: chosen.name }), plan };
-  return propose(input, plan);
+  return propose(recoveryInput, plan);
 }
 
 function firstRevision({ options, revisionAfter }: RecoveryInput, { survey, otherSide }: CopyChoice): number {
-  // A member may have joined a recovered cluster without having received the recovery's log entry, which
-  // makes the revision jump. Clients have seen the revision after that jump, so `nextRevision` counts too.
+  // A recovery makes the revision jump to `nextRevision`. A member of a recovered cluster may not have received the log entry for that jump yet, although clients have seen the new revision. So `nextRevision` counts as a known revision too.
   const knownRevisions = survey.copies.flatMap(({ revision, lineage }) => [
     revision,
     lineage.ancestors[0]?.nextRevision ?? 0,
   ]);
   const highestKnownRevision = maxOf([otherSide?.nextRevision ?? 0, ...knownRevisions]);
-  const clockRevision = revisionAfter(highestKnownRevision);
-  if (options.bumpRevision === undefined) return clockRevision;
+  const clockBasedRevision = revisionAfter(highestKnownRevision);
+  if (options.bumpRevision === undefined) return clockBasedRevision;
   const mayHaveFailedOver = otherSide !== undefined || survey.members.some(isStandby);
-  return Math.max(highestKnownRevision + options.bumpRevision, mayHaveFailedOver ? clockRevision : 0);
+  return Math.max(highestKnownRevision + options.bumpRevision, mayHaveFailedOver ? clockBasedRevision : 0);
 }
 
-function propose(input: RecoveryInput, plan: RecoveryPlan): RecoveryStep {
-  if (input.options.dryRun === true) return { kind: "end-dry-run", plan };
-  // If the command has waited for a voter's next progress note in the witness store, that may have taken as
-  // long as a prompt. So the plan is then checked again, even with `--yes`.
-  const canExecuteAtOnce = input.options.yes === true && input.responses.laterWitness === undefined;
-  return canExecuteAtOnce ? executeStep(input, plan) : { kind: "confirm", plan };
+function propose(recoveryInput: RecoveryInput, plan: RecoveryPlan): RecoveryStep {
+  if (recoveryInput.options.dryRun === true) return { kind: "end-dry-run", plan };
+  // Even with `--yes`, the plan is checked again if the command has waited for a voter's next progress note in the witness store. The cluster may have changed during that wait, just as during a prompt.
+  const canExecuteAtOnce = recoveryInput.options.yes === true && recoveryInput.responses.laterWitness === undefined;
+  return canExecuteAtOnce ? executeStep(recoveryInput, plan) : { kind: "confirm", plan };
 }
 
 function executeStep({ directories }: RecoveryInput, plan: RecoveryPlan): RecoveryStep {
@@ -126,11 +124,11 @@ function executeStep({ directories }: RecoveryInput, plan: RecoveryPlan): Recove
  * @returns `undefined` if it does, or else a query or a refusal.
  */
 function revalidatePlan(
-  input: RecoveryInput,
+  recoveryInput: RecoveryInput,
   plan: RecoveryPlan,
   splitBrainSide: SplitBrainSide | undefined,
 ): RecoveryStep | undefined {
-  const changedDirectory = input.directories.find(
+  const changedDirectory = recoveryInput.directories.find(
     (current) =>
       current.hasUnfinishedRecovery ||
       (current.path === plan.directory.path && hasDirectoryChanged(plan.directory, current)),
@@ -139,14 +137,14 @@ function revalidatePlan(
     return refuse({ kind: "directory-changed", path: changedDirectory.path });
   if (plan.kind === "keep-side") return undefined;
 
-  const choice = chooseCopy(input, splitBrainSide);
+  const choice = chooseCopy(recoveryInput, splitBrainSide);
   if ("kind" in choice) return choice;
   const { survey, chosen, directory } = plan;
   if (choice.chosen.name !== chosen.name || compareLogEnds(choice.chosen.last, chosen.last) !== 0)
     return refuse({ kind: "fuller-copy" });
   if (plan.clone !== undefined) return undefined;
 
-  const { witness: witnessReading } = input.responses;
+  const { witness: witnessReading } = recoveryInput.responses;
   if (witnessReading === undefined) return ask({ about: "witness", survey, directory });
   const witnessFinding = evaluateWitness(witnessReading, chosen, survey.members);
   const isNewLoss = provesLoss(witnessFinding) && !isSameLoss(witnessFinding, plan.finding);

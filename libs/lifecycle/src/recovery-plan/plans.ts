@@ -15,6 +15,7 @@ export interface RecoveryDirectory {
   readonly ids: { readonly clusterId: bigint; readonly memberId: bigint } | undefined;
   /** True for the directory of a raft-node, false for that of `quorate member`. */
   readonly isSeparateNode: boolean;
+  /** Whether a member is running in this directory. */
   readonly isRunning: boolean;
   /** True if a recovery was confirmed here, and has not finished. */
   readonly hasUnfinishedRecovery: boolean;
@@ -65,6 +66,7 @@ export interface NewClusterPlan extends CopyChoice {
   /** The revision at which the new cluster begins. */
   readonly revision: number;
   readonly losses: LossReport;
+  /** What was read from the witness store. */
   readonly witness: WitnessReading;
   /** What the witness store shows about possible losses. `undefined` if the cluster has no witness. */
   readonly finding: WitnessFinding | undefined;

@@ -11,29 +11,23 @@ type ChosenCopy = Pick<SurveyedCopy, "name" | "memberId" | "revision" | "last" |
  * that half to serve without the other half.
  */
 interface WitnessClaim {
+  /** The names of the voters that have claimed the witness. */
   readonly half: readonly string[];
   readonly claimedAt: number | undefined;
 }
 
 /** What the witness shows about a recovery from the chosen copy. Times are in milliseconds since 1970. */
 export type WitnessFinding =
-  /**
-   * The chosen member has switched to the cluster of an earlier recovery, but still knows only the former
-   * cluster's object in the witness store.
-   */
+  /** The chosen member knows only an outdated object in the witness store. The member has switched to a cluster that an earlier recovery created, but the object belongs to the cluster before that. */
   | { readonly kind: "outdated-object" }
   | { readonly kind: "unreadable"; readonly error: string }
   | { readonly kind: "missing" }
   | { readonly kind: "later-writes"; readonly member: string; readonly writtenAt: number }
-  /**
-   * Neither half of the voters has claimed the witness in order to serve alone. But if the other voters are a
-   * majority, they can serve without a claim. They may even have switched to a witness object that the chosen
-   * copy doesn't know.
-   */
+  /** Neither half of the voters has claimed the witness in order to serve alone. `areOthersMajority` is true if the voters other than the chosen member are a majority. They can then serve without a claim, and may even have switched to a witness object that the chosen copy doesn't know. */
   | { readonly kind: "open"; readonly areOthersMajority: boolean }
   | ({ readonly kind: "claimed-by-own-half"; readonly areOthersMajority: boolean } & WitnessClaim)
   | ({ readonly kind: "claimed-by-other-half" } & WitnessClaim)
-  /** The other half has served alone, and has shut down cleanly without a write that the copy lacks. */
+  /** The other half of the voters has served alone, and has then shut down cleanly. It took no write that the chosen copy lacks. */
   | { readonly kind: "stopped-without-writes"; readonly half: readonly string[]; readonly stoppedAt: number };
 
 /**
@@ -51,21 +45,21 @@ export function evaluateWitness(
   const includesChosenMember = (half: readonly bigint[]): boolean =>
     half.some((id) => id === chosen.memberId);
   const claimedObjects = objects.filter((object) => typeof object !== "string" && object.kind === "claimed");
-  const worstObject =
+  const objectWithGreatestLoss =
     claimedObjects.find(({ half }) => !includesChosenMember(half)) ??
     objects.find((object) => typeof object === "string" || object.kind === "missing") ??
     claimedObjects[0] ??
     objects[0];
-  if (worstObject === undefined) return undefined;
+  if (objectWithGreatestLoss === undefined) return undefined;
   if (missingRecoveryEntry(chosen.lineage, chosen.last) !== undefined) return { kind: "outdated-object" };
-  if (typeof worstObject === "string") return { kind: "unreadable", error: worstObject };
-  if (worstObject.kind === "missing") return { kind: "missing" };
+  if (typeof objectWithGreatestLoss === "string") return { kind: "unreadable", error: objectWithGreatestLoss };
+  if (objectWithGreatestLoss.kind === "missing") return { kind: "missing" };
   const nameOf = (id: bigint): string => members.find((member) => member.id === id)?.name ?? hexId(id);
   const progressNotes = allNotes.filter((note) => isSameCluster(note, chosen.lineage));
   const noteAheadOfChosen = progressNotes.find(({ committed }) => compareLogEnds(committed, chosen.last) > 0);
   if (
     noteAheadOfChosen !== undefined &&
-    (worstObject.kind === "open" || includesChosenMember(worstObject.half))
+    (objectWithGreatestLoss.kind === "open" || includesChosenMember(objectWithGreatestLoss.half))
   )
     return {
       kind: "later-writes",
@@ -73,13 +67,13 @@ export function evaluateWitness(
       writtenAt: noteAheadOfChosen.writtenAt,
     };
   const majorityRisk = { areOthersMajority: areOthersMajority(chosen, members) };
-  if (worstObject.kind === "open") return { kind: "open", ...majorityRisk };
-  const claimingMemberNames = worstObject.half.map(nameOf);
+  if (objectWithGreatestLoss.kind === "open") return { kind: "open", ...majorityRisk };
+  const claimingMemberNames = objectWithGreatestLoss.half.map(nameOf);
   const [cleanStopNote] = findCleanStopNotes({ objects, notes: progressNotes }, chosen, members);
   if (cleanStopNote !== undefined)
     return { kind: "stopped-without-writes", half: claimingMemberNames, stoppedAt: cleanStopNote.writtenAt };
-  const { claimedAt } = worstObject;
-  return includesChosenMember(worstObject.half)
+  const { claimedAt } = objectWithGreatestLoss;
+  return includesChosenMember(objectWithGreatestLoss.half)
     ? { kind: "claimed-by-own-half", half: claimingMemberNames, claimedAt, ...majorityRisk }
     : { kind: "claimed-by-other-half", half: claimingMemberNames, claimedAt };
 }
@@ -99,8 +93,7 @@ export function findCleanStopNotes(
   members: Survey["members"],
 ): VoterNote[] {
   const [witnessObject] = objects;
-  // The progress notes of one half of the voters prove nothing if a majority could have committed entries
-  // without the witness, or if a joint configuration has a second witness object.
+  // The progress notes of one half of the voters prove that nothing is lost only if nobody else could commit entries. That is not certain if a majority could commit without the witness, or if a joint configuration has a second witness object.
   if (
     typeof witnessObject !== "object" ||
     witnessObject.kind !== "claimed" ||

@@ -23,9 +23,11 @@ type WitnessObject =
 export interface VoterNote {
   readonly member: bigint;
   readonly clusterId: bigint;
+  /** The nonce that distinguishes clusters with the same id. */
   readonly mark?: number | undefined;
   readonly committed: LogEnd;
   readonly writtenAt: number;
+  /** True if the voter wrote this note while it shut down cleanly. */
   readonly isStopped: boolean;
 }
 
@@ -33,10 +35,7 @@ export function isFullyRead({ objects }: WitnessReading): boolean {
   return objects.every((object) => typeof object !== "string");
 }
 
-/**
- * Whether a voter that the survey hasn't found may still be running. Only voters with a progress note in the
- * witness store count. For any other voter, waiting for a new note would show nothing.
- */
+/** Whether a voter that `quorate recover` hasn't found may still be running. The caller then waits to see whether that voter writes a new progress note to the witness store. So only voters that have written such a note before count. */
 export function mayBeAlive({ notes }: WitnessReading, { copies }: Survey): boolean {
   const wasSurveyed = (member: bigint): boolean => copies.some(({ memberId }) => memberId === member);
   return notes.some(({ member, isStopped }) => !isStopped && !wasSurveyed(member));

@@ -42,7 +42,7 @@ export interface RecoveryRequest extends Pick<RecoveryIntent, "sites" | "peerUrl
   readonly source: Lineage;
   /** The last log entry of the chosen data. The new cluster branches off after this entry. */
   readonly fork: Fork;
-  /** Further clusters whose members shall join the new one. */
+  /** Other clusters whose members should join the new cluster too. */
   readonly others: readonly Lineage[];
   /** When the operator confirmed the recovery, in milliseconds since 1970. */
   readonly confirmedAt: number;
@@ -107,10 +107,9 @@ export function findObstacle(
   if (compareLogEnds(log.last, fork!) !== 0) return "log-changed";
   if (isFailover !== true) return undefined;
   if (retirementIn(record, clusterId) !== undefined) return "retired";
-  // A recovery intent without `nextRevision` was stored by an older build, before the last upgrade, so it
-  // counts as too late.
-  const isLate = nextRevision === undefined || Math.abs(log.readAt - replacedAt) > FAILOVER_INTENT_TTL_MS;
-  return isLate ? "late" : undefined;
+  // An older release stored recovery intents without `nextRevision`. Such an intent dates from before the last upgrade, so it counts as expired.
+  const isExpired = nextRevision === undefined || Math.abs(log.readAt - replacedAt) > FAILOVER_INTENT_TTL_MS;
+  return isExpired ? "late" : undefined;
 }
 
 /**
@@ -121,15 +120,14 @@ export function recordAfterRecovery(record: MemberRecord, recoveryIntent: Recove
   const { identity, addresses, recovery } = record;
   const { lineage, formerPeers = addresses.formerPeers } = recoveryIntent;
   const { clusterId } = lineage;
-  // If `--force-new-cluster` is still among the flags, it must count as already used in the new cluster too.
-  const forceFlagRecord = identity?.forced && { ...identity.forced, clusterId };
+  // `--force-new-cluster` acts only once. If it is recorded as used, that record is moved to the new cluster id, so that the flag doesn't act again.
+  const usedForceFlag = identity?.forced && { ...identity.forced, clusterId };
   const nextRecoveryState = recoveryIntent.mayBeUnlisted === true ? "following" : "none";
-  // The operator has chosen the source's data as the cluster, so they may start at any address, as after a
-  // recovery by restore.
-  const own = recoveryIntent.isSource ? undefined : addresses.own;
+  // The member whose data the operator has chosen forgets its own former peer URLs. So it may start at any address, as it may after a recovery that restores the data.
+  const ownPeerUrls = recoveryIntent.isSource ? undefined : addresses.own;
   return {
-    ...withAddresses(record, { own, formerPeers, predecessorPeers: identity?.peers, rejoin: undefined }),
-    identity: identity && { ...identity, clusterId, forced: forceFlagRecord },
+    ...withAddresses(record, { own: ownPeerUrls, formerPeers, predecessorPeers: identity?.peers, rejoin: undefined }),
+    identity: identity && { ...identity, clusterId, forced: usedForceFlag },
     lineage,
     recovery:
       recovery.state === "applying" ? { ...recovery, next: nextRecoveryState } : { state: nextRecoveryState },

@@ -49,8 +49,7 @@ export function computeLoss(other: SurveyedCopy, chosen: SurveyedCopy): Loss | u
   if (isSameCluster(other.lineage, chosen.lineage)) return lossInOneCluster(other, chosen, relation);
   if (findAncestor(other.lineage, chosen.lineage) !== undefined) return { kind: "successor" };
   if (relation === "behind") return undefined;
-  // The loss is not exact. The recovered cluster also kept log entries that were not yet known to be
-  // committed, so it may have revisions beyond `fork.revision`, the recorded branch point.
+  // The first lost revision is not known exactly. `fork.revision` is the last revision that was known to be committed at the recovery. But the recovery also kept later log entries, so the recovered cluster may have later revisions too.
   const fork = ancestorOfCopy(chosen, other.lineage)?.fork;
   const hasOnlyClusterWrites = other.hasOwnWrites !== true;
   return {
@@ -69,8 +68,7 @@ function lossInOneCluster(other: SurveyedCopy, chosen: SurveyedCopy, relation: R
   if ((relation === "behind" || relation === "equal") && lacksCommittedRevisions)
     return { kind: "acknowledged", fromRevision: undefined, isFromRevisionExact: false };
   if (relation === "behind" || relation === "equal") {
-    // A cluster that was just recovered has no recent changes to compare. But its last revision still shows
-    // which revisions it lacks.
+    // A cluster that was just recovered has no hashes of recent revisions to compare. In that case, the revisions after its last one count as missing.
     const fromRevision =
       divergence?.revision ?? (chosen.changes && other.changes ? chosen.revision + 1 : Infinity);
     return fromRevision <= other.revision ? { kind: "unacknowledged", fromRevision } : undefined;

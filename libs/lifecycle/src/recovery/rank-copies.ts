@@ -22,14 +22,14 @@ export function mostUpToDateFirst(copies: readonly SurveyedCopy[]): SurveyedCopy
   const currentClusterRank = ({ lineage }: SurveyedCopy): number =>
     Number(currentLineage !== undefined && isSameCluster(lineage, currentLineage));
   const inUseRank = ({ quarantined }: SurveyedCopy): number => Number(quarantined === undefined);
-  const presorted = copies.toSorted(
+  const copiesInTieBreakOrder = copies.toSorted(
     (a, b) =>
       inUseRank(b) - inUseRank(a) ||
       currentClusterRank(b) - currentClusterRank(a) ||
       compareLogEnds(b.last, a.last) ||
       Number(b.directory !== undefined) - Number(a.directory !== undefined),
   );
-  return sortTopologically(presorted, ranksAbove);
+  return sortTopologically(copiesInTieBreakOrder, ranksAbove);
 }
 
 function ranksAbove(copy: SurveyedCopy, other: SurveyedCopy): boolean {
@@ -38,11 +38,7 @@ function ranksAbove(copy: SurveyedCopy, other: SurveyedCopy): boolean {
   return compareCopies(copy, other) === "ahead";
 }
 
-/**
- * Whether `copy` may be old data that were moved aside (quarantined) when `other` was restored in their
- * place. etcd's restore reuses the cluster id and resets the Raft terms. So unless both clusters have a nonce
- * (`mark`) that tells them apart, the older data would seem to be ahead.
- */
+/** Whether `copy` may be old data that were moved aside (quarantined) when `other` was restored in their place. Such old data could wrongly seem to be ahead, because etcd's restore reuses the cluster id and resets the Raft terms. Only a nonce (`mark`) in both clusters' identities tells them apart for sure. */
 export function mayPrecedeRestore(copy: SurveyedCopy, other: SurveyedCopy): boolean {
   if (
     copy.quarantined === undefined ||

@@ -12,6 +12,7 @@ export interface SurveyResponse {
   /** Set instead of `copy` if the data could not be read. */
   readonly gap?: SurveyGap;
   readonly members?: readonly KnownMember[];
+  /** The two voter sets, if the cluster is in a joint Raft configuration. */
   readonly joint?: Survey["joint"];
   readonly witnessObjects?: Survey["witnessObjects"];
   readonly isRunning?: boolean;
@@ -33,9 +34,7 @@ export function withDisplayName(member: KnownMember): KnownMember {
 
 /** All responses of a survey, by their source. */
 export interface SurveyResponses {
-  /**
-   * The responses about the members' current data. If this machine has such data, their response comes first.
-   */
+  /** The responses about the data that members currently use. If this machine has such data, the response about them comes first. */
   readonly inUse: readonly SurveyResponse[];
   readonly backups: readonly SurveyResponse[];
   readonly quarantined: readonly SurveyResponse[];
@@ -99,10 +98,7 @@ function hasResponded({ id }: KnownMember, { inUse }: SurveyResponses): boolean 
   return inUse.some((response) => memberIdOf(response) === id);
 }
 
-/**
- * Drops duplicate responses, because a running member may have responded through several brokers. Responses
- * from the directories of stopped members are all kept, because one member may have left several directories.
- */
+/** Drops duplicate responses, because a running member may have responded through several brokers. For a stopped member, the response from each of its directories is kept, because one member may have left several. */
 function deduplicate(responses: readonly SurveyResponse[]): SurveyResponse[] {
   const dedupKey = (response: SurveyResponse): string | bigint | undefined =>
     (response.isRunning === undefined ? response.copy?.directory : undefined) ?? memberIdOf(response);
@@ -118,18 +114,14 @@ function deduplicate(responses: readonly SurveyResponse[]): SurveyResponse[] {
  * most up-to-date copy keeps the plain name.
  */
 function withUniqueNames(copies: readonly SurveyedCopy[]): SurveyedCopy[] {
-  const ranked = mostUpToDateFirst(copies);
+  const rankedCopies = mostUpToDateFirst(copies);
   return copies.map((copy) => {
-    const rank = ranked.filter(({ name }) => name === copy.name).indexOf(copy);
+    const rank = rankedCopies.filter(({ name }) => name === copy.name).indexOf(copy);
     return rank === 0 ? copy : { ...copy, name: `${copy.name}:${rank + 1}` };
   });
 }
 
-/**
- * If the response comes from a member that has joined but received no data yet, turns it into a `gap` (a
- * member whose data could not be seen). Such a member belongs to the newest cluster, so it would otherwise
- * rank as the most up-to-date copy.
- */
+/** Converts the response of a member that has joined but has received no data yet. The result is a `gap`: a member whose data could not be seen. Without this, the empty member would rank as the most up-to-date copy, because it belongs to the newest cluster. */
 function treatEmptyMemberAsGap(response: SurveyResponse): SurveyResponse {
   const { copy, members } = response;
   if (copy === undefined || members?.length !== 0) return response;

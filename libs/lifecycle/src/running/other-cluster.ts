@@ -2,11 +2,7 @@ import type { OtherCluster } from "../inputs";
 import type { ForeignCluster } from "../observations";
 import type { Conflict } from "../split-brain";
 
-/**
- * Another cluster of the same name that a running member has detected. "ignored-successor" means that the
- * other cluster comes from a recovery and claims to replace this cluster. The claim is ignored, because an
- * operator has restored this cluster on purpose.
- */
+/** Another cluster of the same name that a running member has detected. The kind "ignored-successor" is a cluster that a recovery has created, and that claims to replace this cluster. Its claim is ignored, because an operator has restored this cluster on purpose. */
 export type DetectedCluster =
   Conflict | ForeignCluster | { readonly kind: "ignored-successor"; readonly where: string };
 
@@ -15,20 +11,18 @@ export type DetectedCluster =
  * clusters may take writes, the member becomes unready, because a load balancer would spread the clients over
  * both.
  */
-export function staysReady(detected: DetectedCluster): boolean {
-  switch (detected.kind) {
+export function staysReady(detectedCluster: DetectedCluster): boolean {
+  switch (detectedCluster.kind) {
     case "fenced":
     case "ignored-successor":
       return false;
     case "outliving":
-      return detected.hasLeader;
+      return detectedCluster.hasLeader;
     case "predecessor":
-      return detected.yields;
+      return detectedCluster.yields;
     case "unrelated":
-      return !detected.mayHaveLeader;
-    // In these cases clients can't reach two writable clusters. With "serving", the other side of the split
-    // brain has stopped serving. A clone and its original share no address, so neither gets the other's
-    // clients.
+      return !detectedCluster.mayHaveLeader;
+    // In the next three cases, clients can't reach two writable clusters. With "serving", the other side of the split brain has stopped serving. "original" and "clone" mean that one cluster runs on copied disks of the other. Those two share no address, so neither gets the other's clients.
     case "serving":
     case "original":
     case "clone":
@@ -40,13 +34,13 @@ export function staysReady(detected: DetectedCluster): boolean {
  * Converts a detected cluster to the form that the health pages, `quorate doctor` and other members read.
  * These readers interpret the field `mayBeIdle` as "this member stays ready".
  */
-export function toOtherCluster(detected: DetectedCluster): OtherCluster {
-  const url = ("where" in detected ? detected.where : undefined) ?? "an unknown address";
-  const memberStaysReady = staysReady(detected);
-  switch (detected.kind) {
+export function toOtherCluster(detectedCluster: DetectedCluster): OtherCluster {
+  const url = ("where" in detectedCluster ? detectedCluster.where : undefined) ?? "an unknown address";
+  const memberStaysReady = staysReady(detectedCluster);
+  switch (detectedCluster.kind) {
     case "fenced":
       return {
-        url: detected.where ?? "an address that doesn't answer now",
+        url: detectedCluster.where ?? "an address that doesn't answer now",
         isSuccessor: true,
         split: "held",
       };
@@ -57,7 +51,7 @@ export function toOtherCluster(detected: DetectedCluster): OtherCluster {
         url,
         isSuccessor: true,
         mayBeIdle: memberStaysReady,
-        split: detected.hasLeader ? "cancelling" : "held",
+        split: detectedCluster.hasLeader ? "cancelling" : "held",
       };
     case "serving":
       return { url, isSuccessor: false, mayBeIdle: memberStaysReady, split: "serving" };
@@ -66,7 +60,7 @@ export function toOtherCluster(detected: DetectedCluster): OtherCluster {
         url,
         isSuccessor: false,
         mayBeIdle: memberStaysReady,
-        ...(!detected.yields && { isUnrelated: false }),
+        ...(!detectedCluster.yields && { isUnrelated: false }),
       };
     case "unrelated":
       return { url, isSuccessor: false, isUnrelated: true, mayBeIdle: memberStaysReady };

@@ -29,10 +29,7 @@ export interface Review extends Omit<Reaction, "conflict"> {
   readonly refusal?: Refusal | undefined;
   /** The other cluster to report in the log and on the health pages. */
   readonly otherCluster?: OtherCluster | undefined;
-  /**
-   * Another cluster of the same name that may have a leader. This member announces it to its peers in its
-   * leader notices: see `PeerGossip`.
-   */
+  /** Another cluster of the same name that may have a leader. This member passes it on to its peers, as part of its leader notices (see `PeerGossip`). */
   readonly rival?: OtherCluster | undefined;
   /**
    * Whether the brokers of another cluster are visible. The caller measures for how long this stays true, and
@@ -55,16 +52,14 @@ export interface Review extends Omit<Reaction, "conflict"> {
  * Decides what a running member does about the other clusters of the same name that it sees. The host calls
  * it periodically.
  */
-export function review(input: ReviewInput): Review {
-  if (input.hasRecoveryIntent === true) return { restarts: true };
-  const observations = observe(input);
+export function review(reviewInput: ReviewInput): Review {
+  if (reviewInput.hasRecoveryIntent === true) return { restarts: true };
+  const observations = observe(reviewInput);
   const urlsToDial = observations.safeUrls;
-  const reaction = reactAsPredecessor(input, observations) ?? reactAsSuccessor(input, observations);
+  const reaction = reactAsPredecessor(reviewInput, observations) ?? reactAsSuccessor(reviewInput, observations);
   if (reaction !== undefined) {
     const { conflict, ...effects } = reaction;
-    // The serving side of a split brain stays ready, but an unrelated third cluster makes it unready, so the
-    // third cluster is reported instead. The split brain is still reported by the side that has stopped
-    // serving.
+    // In a split brain, the side that serves stays ready. But if there is also an unrelated third cluster, it must become unready. So the third cluster is reported instead of the split brain. The side that has stopped serving still reports the split brain.
     const thirdCluster = conflict?.kind === "serving" ? observations.thirdCluster : undefined;
     return { ...effects, otherCluster: thirdCluster ?? (conflict && toOtherCluster(conflict)), urlsToDial };
   }
@@ -72,8 +67,8 @@ export function review(input: ReviewInput): Review {
   // probably doesn't list it and will never contact it. The member restarts, because only a starting member
   // can ask to be added.
   if (
-    input.record.recovery.state === "following" &&
-    !input.ownStatus.hasLeader &&
+    reviewInput.record.recovery.state === "following" &&
+    !reviewInput.ownStatus.hasLeader &&
     observations.peers.hasLeader
   )
     return { restarts: true };
@@ -81,14 +76,13 @@ export function review(input: ReviewInput): Review {
     const rival = toOtherCluster({ kind: "ignored-successor", where: observations.ignoredSuccessor.where });
     return { otherCluster: rival, rival, urlsToDial };
   }
-  // A freshly restored member keeps running even without a majority. Otherwise the other members would never
-  // learn to which point it was restored.
-  const refusal = isFreshRestore(input) ? undefined : refuseIfAbandoned(input, observations);
-  const foreignReport = reportForeignClusters(observations, input.otherBrokersSeenMs);
+  // A freshly restored member keeps running even if it can never have a majority. Otherwise the other members would never learn which restore point it has.
+  const refusal = isFreshRestore(reviewInput) ? undefined : refuseIfAbandoned(reviewInput, observations);
+  const foreignReport = reportForeignClusters(observations, reviewInput.otherBrokersSeenMs);
   return {
     ...foreignReport,
-    ...reportRestores(input, foreignReport),
-    ...(refusal ? { refusal } : { changes: pruneRecord(input, observations) }),
+    ...reportRestores(reviewInput, foreignReport),
+    ...(refusal ? { refusal } : { changes: pruneRecord(reviewInput, observations) }),
     urlsToDial,
   };
 }
@@ -118,12 +112,12 @@ function reportForeignClusters(
   const foreignCluster =
     foreignClusterOnSameBrokers ??
     (otherBrokersSeenMs >= OTHER_BROKERS_GRACE_MS ? foreignClusterOnOtherBrokers : undefined);
-  const report = foreignCluster && toOtherCluster(foreignCluster);
-  const rivalCluster = foreignCluster === undefined || staysReady(foreignCluster) ? undefined : report;
+  const foreignClusterReport = foreignCluster && toOtherCluster(foreignCluster);
+  const rivalCluster = foreignCluster === undefined || staysReady(foreignCluster) ? undefined : foreignClusterReport;
   // The other cluster dials only the addresses that it knows. So a member that joined this cluster later is
   // never dialed, and learns of the other cluster only from its peers.
   return {
-    otherCluster: rivalCluster ?? peers.rivals[0] ?? report,
+    otherCluster: rivalCluster ?? peers.rivals[0] ?? foreignClusterReport,
     rival: rivalCluster,
     seesOtherBrokers: foreignClusterOnOtherBrokers !== undefined,
   };
@@ -133,8 +127,8 @@ function reportForeignClusters(
  * Reports members that were restored to a different point in time, and so form separate clusters. At most one
  * of these clusters has a leader, and that cluster stays ready.
  */
-function reportRestores(input: ReviewInput, { rival }: Review): Review {
-  const otherRestores = findOtherRestores(input);
+function reportRestores(reviewInput: ReviewInput, { rival }: Review): Review {
+  const otherRestores = findOtherRestores(reviewInput);
   if (otherRestores.length === 0) return {};
   const otherCluster = {
     ...toOtherCluster({
@@ -142,7 +136,7 @@ function reportRestores(input: ReviewInput, { rival }: Review): Review {
       where: otherRestores[0]!.name,
       mayHaveLeader: rival !== undefined,
     }),
-    restorePoints: groupByRestorePoint(input, otherRestores),
+    restorePoints: groupByRestorePoint(reviewInput, otherRestores),
   };
   return { otherCluster, otherRestores };
 }
@@ -176,8 +170,7 @@ function pruneRecord(member: RunningMember, observations: Observations): RecordC
   const { record, members, ownStatus } = member;
   const { addresses } = record;
   const changes: RecordChange[] = [];
-  // A peer from before the recovery that is in the member list again is dialed like any member, and leaves
-  // `formerPeers`. So the broker stops dialing that peer if an operator removes it later.
+  // A peer from before the recovery is removed from `formerPeers` once it is in the member list again. The broker then dials it like any member, and stops dialing it if an operator removes it later.
   const formerPeers = addresses.formerPeers?.filter(
     (url) => !members.some(({ peerUrls }) => peerUrls.includes(url)),
   );

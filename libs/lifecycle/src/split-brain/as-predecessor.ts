@@ -12,24 +12,20 @@ import { verdictToChange, hasJudged, outliveOrFence } from "./verdicts";
 export function reactAsPredecessor(member: RunningMember, observations: Observations): Reaction | undefined {
   const { record, lineage: ownLineage } = member;
   const [successorMember] = observations.successorClusterMembers;
-  const isNewRecovery = successorMember !== undefined && !hasJudged(record, ownLineage, successorMember);
+  const isRecoveryUndecided = successorMember !== undefined && !hasJudged(record, ownLineage, successorMember);
   const otherSide = fencedBy(record, ownLineage.clusterId);
   if (otherSide !== undefined)
-    return isNewRecovery
+    return isRecoveryUndecided
       ? deferToNextStart(member, successorMember)
       : stayFenced(member, observations, otherSide);
   const reactionFromPeer = adoptPeerVerdict(member, observations);
   if (reactionFromPeer !== undefined || successorMember === undefined) return reactionFromPeer;
-  return isNewRecovery
+  return isRecoveryUndecided
     ? judgeNewRecovery(member, successorMember)
     : keepServing(member, observations, successorMember);
 }
 
-/**
- * Adopts what a peer has decided about a successor cluster (one that a recovery created to replace this
- * cluster): either to stop serving, or to keep serving. The decision holds for the whole cluster. It spreads
- * through peers because the leader may be the only member that can't reach the successor cluster.
- */
+/** Adopts a peer's decision on how to react to a successor cluster (one that a recovery created to replace this cluster). The decision is either to stop serving or to keep serving, and it holds for the whole cluster. Members pass it on to each other, because some member, even the leader, may be unable to reach the successor cluster. */
 function adoptPeerVerdict(
   member: RunningMember,
   { peers, successorClusterMembers: [successorMember] }: Observations,
@@ -60,18 +56,16 @@ function judgeNewRecovery(member: RunningMember, successor: Successor): Reaction
   if (!hasKeptServing) return deferToNextStart(member, successor);
   const verdict = outliveOrFence(successor, false, fork !== undefined && writes.lacksEntry(fork));
   const changes = [verdictToChange(verdict, member.lineage, successor)];
-  // Returning a conflict makes the caller repeat this check every second. So the next check soon sends the
-  // split-brain report to the cluster that the recovery created.
+  // While a conflict is reported, the caller repeats this check every second. So returning one ensures that the next check comes soon. That check sends the split-brain report to the cluster that the recovery created.
   return verdict === "fence"
     ? { changes, restarts: true }
     : { changes, conflict: outlivingConflict(member, successor) };
 }
 
 /**
- * Restarts the member, so that it decides at startup, with Raft stopped, whether to join the successor
- * cluster (the one that a recovery created). A starting member probes only the addresses in its record, so
- * the successor is stored there first. Otherwise the start would not find the successor, and the member would
- * restart for ever.
+ * Restarts the member. At the next start, while Raft is stopped, the member decides whether to join the successor cluster (the one that a recovery created).
+ *
+ * The successor is first stored in the member record, because a starting member probes only the addresses in that record. Otherwise the start would not find the successor, and the member would restart for ever.
  */
 function deferToNextStart({ record }: RunningMember, { peerUrl, lineage }: Successor): Reaction {
   if (peerUrl === undefined)
@@ -85,28 +79,23 @@ function deferToNextStart({ record }: RunningMember, { peerUrl, lineage }: Succe
   return { changes: isUrlInRecord ? [] : [addSuccessorUrlChange], restarts: true };
 }
 
-/**
- * Handles a cluster that has taken writes after a recovery tried to replace it. The cluster keeps serving
- * until the successor cluster (the one that the recovery created) either cancels the recovery, or responds
- * that clients have written to it too.
- */
+/** Handles the case that this cluster has taken writes after a recovery tried to replace it. This cluster keeps serving, and waits for the successor cluster (the one that the recovery created). The successor either cancels the recovery, or responds that clients have written to it too. In the second case this cluster stops serving. */
 function keepServing(member: RunningMember, observations: Observations, successor: Successor): Reaction {
   const isSuccessorInUse = observations.sideReports.some(
     ({ state, from }) => state === "used" && from === successor.recovery.clusterId,
   );
   if (isSuccessorInUse)
     return { changes: [verdictToChange("fence", member.lineage, successor)], restarts: true };
-  const state = member.ownStatus.hasLeader ? "outlived" : "leaderless";
+  const reportedState = member.ownStatus.hasLeader ? "outlived" : "leaderless";
   return {
     conflict: outlivingConflict(member, successor),
-    outgoingReport: reportToSuccessor(member, observations, state, successor.recovery),
+    outgoingReport: reportToSuccessor(member, observations, reportedState, successor.recovery),
   };
 }
 
 function stayFenced(member: RunningMember, observations: Observations, otherSide: OtherSide): Reaction {
   const [successorMember] = observations.successorClusterMembers;
-  // A member that stopped serving because a peer told it of the split brain doesn't know at which revision
-  // the other side began. It records that revision once it sees the other side itself.
+  // A member may have learned of the split brain only from a peer. It then doesn't know the revision at which the other side began. It records that revision once it sees the other side itself.
   const nextRevision =
     successorMember?.recovery.clusterId === otherSide.clusterId
       ? successorMember.recovery.nextRevision

@@ -5,11 +5,7 @@ import { splitBrainIn } from "../record";
 import type { Reaction } from "./reaction";
 import { judgeSuccessor } from "./verdicts";
 
-/**
- * Decides what a member of a recovered cluster does about the predecessor cluster (the one that the recovery
- * was meant to replace), if that cluster has kept serving. Returns `undefined` if no predecessor cluster
- * reports having done so.
- */
+/** Decides what a member of a recovered cluster does if the predecessor cluster has kept serving. The predecessor is the cluster that the recovery was meant to replace. Returns `undefined` if no predecessor reports that it has kept serving. */
 export function reactAsSuccessor(member: RunningMember, observations: Observations): Reaction | undefined {
   const { record, lineage: ownLineage } = member;
   const predecessorReport = findPredecessorReport(member, observations);
@@ -39,11 +35,7 @@ export function isUnusedSinceRecovery({ writes, record }: Pick<RunningMember, "w
   return writes.isUnused && record.cancellation.state !== "ruled-out";
 }
 
-/**
- * Returns the current split-brain report from the predecessor cluster (the one that this cluster replaced). A
- * report from before the operator's latest confirmation is ignored, because `quorate recover --keep` has
- * since given up the writes that it reports.
- */
+/** Returns the current split-brain report from the predecessor cluster (the one that this cluster replaced). A report is ignored if it is older than the operator's last confirmation of the recovery. With `quorate recover --keep`, the operator has then already given up the writes that it reports. */
 function findPredecessorReport(
   { lineage }: RunningMember,
   { sideReports }: Observations,
@@ -55,11 +47,7 @@ function findPredecessorReport(
   return currentReports.find(({ state }) => state === "outlived") ?? currentReports[0];
 }
 
-/**
- * Returns the report "used" for the predecessor cluster (the one that this cluster replaced). The report
- * makes the predecessor stop serving. It also tells this member's peers that they may stay ready, which
- * matters for peers that joined later and get no report from the predecessor.
- */
+/** Returns this cluster's split-brain report for the predecessor cluster (the one that this cluster replaced). The report has the state "used", which makes the predecessor stop serving. It also tells this member's peers that they may stay ready. Peers that joined later need that, because they get no report from the predecessor. */
 function reportToPredecessor(
   { lineage }: RunningMember,
   predecessorReport: ReceivedSideReport,
@@ -72,9 +60,7 @@ function reportToPredecessor(
     orderedAt: 0,
   } as const;
   if (!hasNoClientWrites) return { report, urls: predecessorReport.urls };
-  // A recovered cluster without client writes must not make the former cluster stop serving. So the report is
-  // not sent to that cluster, and only goes into this member's leader notices, for its peers. Even that is
-  // skipped if the former cluster receives those notices too, or still serves.
+  // This cluster has no client writes, so it must not make the predecessor cluster stop serving. The report is therefore not sent to the predecessor. It only goes into this member's leader notices, for its peers. Even that is skipped if the predecessor receives those notices too, or still serves.
   const notifiesPeers = predecessorReport.state !== "outlived" && !predecessorReport.readsNotices;
   return notifiesPeers ? { report, urls: [] } : undefined;
 }

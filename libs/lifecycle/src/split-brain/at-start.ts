@@ -1,5 +1,4 @@
-// A member gives up its cluster for another one only at startup. Raft is stopped then, so no write can arrive
-// between the decision and its effect.
+// The split-brain decisions of a starting member. A member leaves its cluster for another one only at startup. Raft is stopped then, so no write can arrive between the decision and the switch.
 import { compareWithCluster, recoveryIdOf, type Lineage } from "@quorate/lineage";
 import type { QueryResponses, StartInput } from "../inputs";
 import { findSuccessors, type Successor } from "../observations";
@@ -24,10 +23,10 @@ import { verdictToChange, hasJudged, judgePredecessor, mayBeRolledBack } from ".
  *
  * @returns `undefined` if the member goes on with its data.
  */
-export function checkSuccessorAtStart(input: StartInput, identity: Identity): Step | undefined {
-  const { record } = input.directory;
+export function checkSuccessorAtStart(startInput: StartInput, identity: Identity): Step | undefined {
+  const { record } = startInput.directory;
   const ownLineage = lineageOf(record, identity.clusterId);
-  const successorMembersOrQuery = findSuccessors(input, identity);
+  const successorMembersOrQuery = findSuccessors(startInput, identity);
   if ("about" in successorMembersOrQuery) return ask(successorMembersOrQuery);
   const [successorMember] = successorMembersOrQuery;
   if (successorMember === undefined) return undefined;
@@ -36,10 +35,10 @@ export function checkSuccessorAtStart(input: StartInput, identity: Identity): St
   if (hasJudged(record, ownLineage, successorMember))
     return record.notedSuccessor === undefined ? undefined : write({ ...record, notedSuccessor: undefined });
 
-  const { ownData } = input.responses;
+  const { ownData } = startInput.responses;
   const { fork } = successorMember;
-  const wasReadForThisFork = ownData === "unreadable" || ownData?.fork?.index === fork?.index;
-  if (ownData === undefined || !wasReadForThisFork)
+  const isOwnDataReadForThisBranchPoint = ownData === "unreadable" || ownData?.fork?.index === fork?.index;
+  if (ownData === undefined || !isOwnDataReadForThisBranchPoint)
     return ask({ about: "ownData", fromIndex: undefined, fork });
   const usableData =
     ownData === "unreadable" || retirementIn(record, ownLineage.clusterId) ? undefined : ownData;
@@ -51,8 +50,7 @@ export function checkSuccessorAtStart(input: StartInput, identity: Identity): St
   switch (verdict) {
     case "follow": {
       const formerPeers = [...new Set([...(record.addresses.formerPeers ?? []), ...successorUrls])];
-      // The cluster that a failover creates keeps all members in its list. But the operator may since have
-      // removed the voters of the lost site, so only a learner can be sure that it is still listed.
+      // After a failover, the new cluster's member list starts with all former members. But the operator may since have removed the voters of the lost site. So only a learner can be sure that it is still listed.
       const mayBeUnlisted = !successorMember.isFailover || usableData!.isLearner !== true || undefined;
       return write(
         withRecoveryIntent(record, {
@@ -73,10 +71,7 @@ export function checkSuccessorAtStart(input: StartInput, identity: Identity): St
   }
 }
 
-/**
- * Finishes cancelling a recovery, at the start after the running member decided to do so. The member returns
- * to the former cluster, unless its log turns out to contain a client write.
- */
+/** Finishes cancelling a recovery. A running member decides to cancel and then restarts, so this runs at that next start. The member returns to the former cluster, unless its log turns out to contain a client write. */
 export function checkCancellation(
   { directory: { record }, responses }: StartInput,
   { clusterId }: Identity,
@@ -101,8 +96,7 @@ function retire(
   rejoinUrls: readonly string[],
   extraWrites: ExtraWrites | undefined,
 ): MemberRecord {
-  // If the data were already known to have writes that their own cluster lacks, that range is kept. The
-  // cluster that a recovery made from it lacks those writes too.
+  // The data may already be known to have writes that their own cluster lacks. That range of revisions is then kept, because a cluster that was recovered from their own cluster lacks those writes too.
   const earlierExtraWrites = record.retirement.state === "none" ? undefined : record.retirement.extraWrites;
   return {
     ...withAddresses(record, { rejoin: rejoinUrls }),
@@ -110,10 +104,7 @@ function retire(
   };
 }
 
-/**
- * Returns the range of revisions that this member's data may have and the successor cluster (the one that a
- * recovery created) lacks.
- */
+/** Returns the range of revisions that may exist only in this member's data, and not in the successor cluster (the one that a recovery created). */
 function findExtraWrites(
   successor: Successor,
   ownLineage: Lineage,

@@ -64,12 +64,9 @@ export function judgePredecessor({ data, isFenced }: Predecessor, successor: Suc
 }
 
 /**
- * Decides whether a cluster that has kept serving after a recovery goes on ("outlive") or stops serving
- * ("fence").
+ * Decides whether a cluster that has kept serving after a recovery goes on ("outlive") or stops serving ("fence").
  *
- * Going on cancels the successor cluster, the one that the recovery created, and that must lose nothing. So
- * this cluster must have all the data that the successor began with. It lacks some of the data if it runs on
- * older disks, or if the successor was made from a later cluster.
+ * If it goes on, the recovery is cancelled, and the successor cluster (the one that the recovery created) ends. That must lose nothing. So this cluster may go on only if it has all the data that the successor began with. It lacks some of those data if it runs on older disks, or if the successor was made from a later cluster.
  *
  * @param isFenced True if the member has stopped serving already, and so knows that a successor cluster has
  *   client writes.
@@ -77,10 +74,10 @@ export function judgePredecessor({ data, isFenced }: Predecessor, successor: Suc
 export function outliveOrFence(
   { beganWith }: Successor,
   isFenced: boolean,
-  lacksFork: boolean,
+  lacksBranchPointEntry: boolean,
 ): "outlive" | "fence" {
-  const hasSuccessorData = beganWith === "common-ancestor" || (beganWith === "predecessor-log" && !lacksFork);
-  return hasSuccessorData && !isFenced ? "outlive" : "fence";
+  const hasAllInitialDataOfSuccessor = beganWith === "common-ancestor" || (beganWith === "predecessor-log" && !lacksBranchPointEntry);
+  return hasAllInitialDataOfSuccessor && !isFenced ? "outlive" : "fence";
 }
 
 /**
@@ -120,10 +117,7 @@ export function verdictToChange(
       };
 }
 
-/**
- * Whether the member's log has a client write from after the time up to which the operator has accepted the
- * loss of writes.
- */
+/** Whether the member's log has a client write that is newer than `lossConfirmedUntil`. The operator has accepted the loss only of writes up to that time. */
 function hasKeptServing(
   { isUnused, lastWriteAt = -Infinity }: OwnData,
   { lossConfirmedUntil = Infinity }: Successor,
@@ -131,12 +125,7 @@ function hasKeptServing(
   return !isUnused && lastWriteAt > lossConfirmedUntil;
 }
 
-/**
- * Whether a log that ends before the fork (the entry at which the recovered cluster branched off) may still
- * have writes that the recovered cluster lacks. That happens if members restart from older disks and elect a
- * leader in a term below the fork's term. A member that merely lags looks the same. So a true result is a
- * reason to report the data to the operator, but not to keep serving them.
- */
+/** Whether the member's log may have writes that the recovered cluster lacks, although the log ends before the fork (the entry at which the recovered cluster branched off). That happens if members restart from older disks, and elect a leader in a term below the fork's term. A member that merely lags looks the same. So if the result is true, the data are reported to the operator, but the member doesn't keep serving them. */
 export function mayBeRolledBack(
   { last, lastSawLeaderAt = 0 }: OwnData,
   { fork, lossConfirmedUntil = Infinity }: Successor,

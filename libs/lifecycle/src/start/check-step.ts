@@ -4,16 +4,13 @@ import { checkTransitions, retirementIn, recordStatesOf } from "../record";
 import type { Run, Step } from "../step";
 import { resolveIdentity } from "./identity";
 
-/**
- * Asserts the rules that every step obeys, whichever branch of `decide` has chosen it. Breaking one could
- * lose an acknowledged write.
- */
-export function checkStep(input: StartInput, step: Step): void {
-  const { directory, responses } = input;
+/** Asserts the safety rules that every startup step must obey, whichever branch of `decide` has chosen it. Breaking a rule could lose an acknowledged write. */
+export function checkStep(startInput: StartInput, step: Step): void {
+  const { directory, responses } = startInput;
   const { contents, record } = directory;
   if (step.kind === "run") checkRun(directory, step);
   if ((step.kind === "write" || step.kind === "refuse") && step.record !== undefined) {
-    const clusterId = resolveIdentity(input)?.clusterId;
+    const clusterId = resolveIdentity(startInput)?.clusterId;
     checkTransitions(recordStatesOf(record, clusterId), recordStatesOf(step.record, clusterId), step.record);
   }
   if (step.kind === "quarantine" && step.part === "data" && contents === "member")

@@ -20,52 +20,52 @@ import { ask, refuse, wait, write, type Step } from "../step";
  *
  * @returns `undefined` if the member has not moved, or if its move is confirmed and recorded.
  */
-export function confirmMove(input: StartInput, identity: Identity): Step | undefined {
-  if (!needsConfirmation(input, identity)) return undefined;
-  const { flags, directory, responses, network } = input;
-  const formerUrls = abandonedPeerUrls(input, identity);
+export function confirmMove(startInput: StartInput, identity: Identity): Step | undefined {
+  if (!needsConfirmation(startInput, identity)) return undefined;
+  const { flags, directory, responses, network } = startInput;
+  const formerUrls = abandonedPeerUrls(startInput, identity);
   // The move is stored only once it is confirmed, so that a refused start leaves no trace.
-  const movedRecord = recordAfterMove(input, identity) ?? directory.record;
-  const confirmStep = write(withAddresses(movedRecord, { own: flags.peerUrls }), {
+  const movedRecord = recordAfterMove(startInput, identity) ?? directory.record;
+  const recordMoveStep = write(withAddresses(movedRecord, { own: flags.peerUrls }), {
     kind: "moved",
     from: formerUrls,
   });
-  if (flags.movedFrom !== undefined && haveCommonAddress(formerUrls, [flags.movedFrom])) return confirmStep;
+  if (flags.movedFrom !== undefined && haveCommonAddress(formerUrls, [flags.movedFrom])) return recordMoveStep;
 
   // If several members move at once, the cluster has no leader to ask. So the member first checks the member
   // list in its own data, which may have the new address already.
   if (network === undefined) {
     const { storedPeerUrls } = responses;
     if (storedPeerUrls === undefined) return ask({ about: "storedPeerUrls", self: identity.memberId });
-    if (haveCommonAddress(storedPeerUrls, flags.peerUrls)) return confirmStep;
+    if (haveCommonAddress(storedPeerUrls, flags.peerUrls)) return recordMoveStep;
   }
 
   // The member list may have been updated while this member was down, so the member connects and asks the
   // cluster.
   const connectStep = connectAsPossibleClone(
-    { ...input, directory: { ...directory, record: movedRecord } },
+    { ...startInput, directory: { ...directory, record: movedRecord } },
     identity,
   );
   if (connectStep !== undefined) return connectStep;
   if (responses.members === undefined) return ask({ about: "members" });
   const moveDetails = { from: formerUrls, movedId: identity.memberId };
   if (responses.members === "unconfirmed")
-    return input.elapsedMs < flags.joinWaitMs
+    return startInput.elapsedMs < flags.joinWaitMs
       ? wait({ kind: "move-unconfirmed", from: formerUrls })
       : refuse({ kind: "move-unconfirmed", ...moveDetails });
   const { clusterId, members } = responses.members;
-  const self = members.find(({ id }) => id === identity.memberId);
-  const isUpdated =
+  const ownListEntry = members.find(({ id }) => id === identity.memberId);
+  const isNewAddressListed =
     clusterId === identity.clusterId &&
-    self !== undefined &&
-    haveCommonAddress(self.peerUrls, flags.peerUrls);
-  return isUpdated ? confirmStep : refuse({ kind: "move-unlisted", ...moveDetails });
+    ownListEntry !== undefined &&
+    haveCommonAddress(ownListEntry.peerUrls, flags.peerUrls);
+  return isNewAddressListed ? recordMoveStep : refuse({ kind: "move-unlisted", ...moveDetails });
 }
 
-function needsConfirmation(input: StartInput, identity: Identity): boolean {
-  const { record } = input.directory;
-  const formerUrls = lastListenedUrls(input);
-  if (abandonedPeerUrls(input, identity).length === 0 || haveCommonAddress(formerUrls, input.flags.peerUrls))
+function needsConfirmation(startInput: StartInput, identity: Identity): boolean {
+  const { record } = startInput.directory;
+  const formerUrls = lastListenedUrls(startInput);
+  if (abandonedPeerUrls(startInput, identity).length === 0 || haveCommonAddress(formerUrls, startInput.flags.peerUrls))
     return false;
   // A member that knows no other member needs no confirmation: even if it is a clone, it can't connect to its
   // original's cluster.
@@ -73,9 +73,7 @@ function needsConfirmation(input: StartInput, identity: Identity): boolean {
   return watchedUrls({ record, members: [] }).some((url) => !ownUrls.includes(url));
 }
 
-/**
- * Whether two lists of URLs have a host and port in common. A member that only turns TLS on has not moved.
- */
+/** Whether two lists of URLs have a host and port in common. The scheme is ignored, so that turning on TLS doesn't count as moving to a new address. */
 function haveCommonAddress(urls: readonly string[], otherUrls: readonly string[]): boolean {
   const addresses = otherUrls.map(withoutScheme);
   return urls.some((url) => addresses.includes(withoutScheme(url)));

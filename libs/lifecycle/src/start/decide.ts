@@ -18,23 +18,23 @@ import { decideWithoutData } from "./without-data";
  * start that is killed in between resumes from what is on the disk.
  */
 export function decide(rawInput: StartInput): Step {
-  const input = withoutReplacedClusters(rawInput);
-  const step = nextStep(input);
-  checkStep(input, step);
-  const isForceFlagLeftOver = rawInput.flags.forceNewCluster && !input.flags.forceNewCluster;
+  const startInput = withoutReplacedClusters(rawInput);
+  const step = nextStep(startInput);
+  checkStep(startInput, step);
+  const isForceFlagLeftOver = rawInput.flags.forceNewCluster && !startInput.flags.forceNewCluster;
   if (step.kind !== "run" || !isForceFlagLeftOver) return step;
   return { ...step, warnings: [...step.warnings, { kind: "force-ignored", because: "recovered" }] };
 }
 
-function nextStep(input: StartInput): Step {
-  const { contents, record, unfinished, corruption, etcd } = input.directory;
+function nextStep(startInput: StartInput): Step {
+  const { contents, record, unfinished, corruption, etcd } = startInput.directory;
   if (unfinished !== undefined) return { kind: "finish", work: unfinished };
   if (contents === "half-restored") return refuse({ kind: "half-restored" });
-  const protectStep = input.takeover?.kind === "done" ? protectRestoredData(input) : undefined;
+  const protectStep = startInput.takeover?.kind === "done" ? protectRestoredData(startInput) : undefined;
   if (protectStep !== undefined) return protectStep;
-  if (etcd !== undefined) return decideTakeover(input, etcd);
+  if (etcd !== undefined) return decideTakeover(startInput, etcd);
   if (contents === "half-taken-over") return refuse({ kind: "half-taken-over" });
   const hasData = contents === "member" || contents === "log-lost" || corruption !== undefined;
-  if (!hasData && record.identity?.hasRun !== true) return decideWithoutData(input);
-  return adoptIdsFromLog(input) ?? decideWithData(input);
+  if (!hasData && record.identity?.hasRun !== true) return decideWithoutData(startInput);
+  return adoptIdsFromLog(startInput) ?? decideWithData(startInput);
 }

@@ -10,28 +10,27 @@ import { ask, refuse, write, type Step } from "../step";
  *
  * @returns `undefined` if the flag isn't given, or has no effect.
  */
-export function decideForceNewCluster(input: StartInput, identity: Identity): Step | undefined {
-  const { flags, directory } = input;
-  if (!flags.forceNewCluster || directory.contents !== "member" || isForceFlagLeftOver(input, identity))
+export function decideForceNewCluster(startInput: StartInput, identity: Identity): Step | undefined {
+  const { flags, directory } = startInput;
+  if (!flags.forceNewCluster || directory.contents !== "member" || isForceFlagLeftOver(startInput, identity))
     return undefined;
   if (directory.corruption !== undefined)
     return refuse({ kind: "force-needs-whole-data", explanation: directory.corruption.explanation });
-  if (flags.explicitIds !== undefined) return forceToExplicitId(input, identity);
-  // Forcing takes two steps, so that the new cluster id is in the record before the raft-node writes it into
-  // the log.
+  if (flags.explicitIds !== undefined) return forceToExplicitId(startInput, identity);
+  // `--force-new-cluster` takes two steps. The first stores the new cluster id in the member record. Only the second lets the raft-node write that id into the log.
   const clusterId = pendingClusterId(identity);
-  if (clusterId === undefined) return storeNewClusterId(input, identity);
-  const token = flags.explicitCluster;
+  if (clusterId === undefined) return storeNewClusterId(startInput, identity);
+  const clusterToken = flags.explicitCluster;
   const forcedIdentity = {
     ...identity,
-    cluster: token ?? identity.cluster,
+    cluster: clusterToken ?? identity.cluster,
     clusterId,
     peers: [],
-    forced: { clusterId, token },
+    forced: { clusterId, token: clusterToken },
   };
   const lineage = lineageOf(directory.record, clusterId);
   return (
-    connectAsForced(input, forcedIdentity) ?? {
+    connectAsForced(startInput, forcedIdentity) ?? {
       kind: "run",
       identity: forcedIdentity,
       lineage,
@@ -45,24 +44,19 @@ export function decideForceNewCluster(input: StartInput, identity: Identity): St
  * Returns the new cluster id that `--force-new-cluster` has stored in the record, as long as the member has
  * not yet run under that id.
  */
-function pendingClusterId({ forced: forceFlagRecord, clusterId }: Identity): bigint | undefined {
-  return forceFlagRecord?.clusterId === clusterId ? undefined : forceFlagRecord?.clusterId;
+function pendingClusterId({ forced: usedForceFlag, clusterId }: Identity): bigint | undefined {
+  return usedForceFlag?.clusterId === clusterId ? undefined : usedForceFlag?.clusterId;
 }
 
-/**
- * Whether `--force-new-cluster` is only left over from an earlier start. A member can't tell a lost majority
- * from a majority that is slow to start. So the flag takes effect only if the last start didn't have it, or
- * if it comes with a new `--initial-cluster-token`.
- */
+/** Whether `--force-new-cluster` is only left over from an earlier start, and must be ignored. The member can't decide that from the cluster's state, because a lost majority looks like one that is slow to start. So the flag takes effect only if the last start didn't have it, or if it comes with a new `--initial-cluster-token`. */
 function isForceFlagLeftOver({ flags, directory: { record } }: StartInput, identity: Identity): boolean {
-  const { forced: forceFlagRecord, clusterId, cluster } = identity;
+  const { forced: usedForceFlag, clusterId, cluster } = identity;
   if (flags.explicitIds === undefined)
     return (
-      forceFlagRecord?.clusterId === clusterId &&
-      [undefined, forceFlagRecord.token, cluster].includes(flags.explicitCluster)
+      usedForceFlag?.clusterId === clusterId &&
+      [undefined, usedForceFlag.token, cluster].includes(flags.explicitCluster)
     );
-  // Here `--cluster-id` names the new cluster. If the data were barred from voting (retired) in that cluster,
-  // or a recovery has replaced that cluster, then the flag must have taken effect at an earlier start.
+  // With explicit ids, `--cluster-id` names the cluster that the flag creates. The flag has taken effect at an earlier start if that cluster has existed already. Two things prove that: the data were barred from voting (retired) in that cluster, or a recovery has replaced it.
   const { notedSuccessor: storedSuccessorLineage } = record;
   const isReplaced =
     storedSuccessorLineage !== undefined && findAncestor(storedSuccessorLineage, identity) !== undefined;
@@ -75,8 +69,7 @@ function isForceFlagLeftOver({ flags, directory: { record } }: StartInput, ident
  */
 function forceToExplicitId({ directory, randomIds }: StartInput, identity: Identity): Step {
   const { clusterId, memberId } = identity;
-  // If the flags stay and an older disk comes back, that disk is forced to the same cluster id again. A
-  // random nonce in the lineage tells the two resulting clusters apart.
+  // The same cluster id can be forced twice: if an older disk is put back while the flags stay the same. A random nonce in the lineage tells the two resulting clusters apart.
   const lineageNonce = deriveLineageMark(new Map([[memberId, randomIds.directoryId]]));
   const isForcePending = (directory.anchor?.clusterId ?? clusterId) !== clusterId;
   const lineage = isForcePending
@@ -94,14 +87,14 @@ function storeNewClusterId(
   { flags, directory: { record }, responses: { voters }, randomIds }: StartInput,
   identity: Identity,
 ): Step {
-  const token = flags.explicitCluster;
-  const keepsName = (token ?? identity.cluster) === identity.cluster;
+  const clusterToken = flags.explicitCluster;
+  const keepsName = (clusterToken ?? identity.cluster) === identity.cluster;
   if (keepsName && voters === undefined) return ask({ about: "voters" });
   const forcedFrom = keepsName ? { clusterId: identity.clusterId, voters: voters! } : undefined;
   const clusterId = keepsName ? randomIds.clusterId.separated : randomIds.clusterId.renamed;
   return write({
     ...withAddresses(record, { formerPeers: [], forcedFrom }),
-    identity: { ...identity, forced: { clusterId, token } },
+    identity: { ...identity, forced: { clusterId, token: clusterToken } },
     lineage: { clusterId, ancestors: ancestorsAfterForce(lineageOf(record, identity.clusterId)) },
   });
 }

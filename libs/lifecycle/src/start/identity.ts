@@ -21,16 +21,16 @@ export function resolveIdentity({ flags, directory: { record } }: StartInput): I
  * a run with `--member-id`, the record may lack the ids or have old ones. If the log can't be read, the ids
  * come from the anchor file, a small file beside the log.
  */
-export function adoptIdsFromLog(input: StartInput): Step | undefined {
-  const { flags, directory } = input;
-  const { log } = input.responses;
+export function adoptIdsFromLog(startInput: StartInput): Step | undefined {
+  const { flags, directory } = startInput;
+  const { log } = startInput.responses;
   const { anchor, record, contents, corruption } = directory;
   const anchorIds = anchor && { ...anchor, cluster: flags.cluster };
-  if (!flags.isSeparateNode || flags.explicitIds !== undefined || areIdsInRecord(anchorIds, input))
+  if (!flags.isSeparateNode || flags.explicitIds !== undefined || areIdsInRecord(anchorIds, startInput))
     return undefined;
   if (log === undefined && contents === "member" && corruption?.part !== "log") return ask({ about: "log" });
   const idsInData = typeof log === "object" ? log : anchorIds;
-  if (idsInData === undefined || areIdsInRecord(idsInData, input)) return undefined;
+  if (idsInData === undefined || areIdsInRecord(idsInData, startInput)) return undefined;
   const { memberId, clusterId, cluster } = idsInData;
   const origin = flags.initialMembers.some(({ id }) => id === memberId) ? "founder" : "joined";
   return write({

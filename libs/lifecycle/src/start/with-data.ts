@@ -24,38 +24,30 @@ import { confirmMove } from "./confirm-move";
 import { decideForceNewCluster } from "./force";
 import { resolveIdentity } from "./identity";
 
-/**
- * How long a starting member waits for a leader after it has switched its data to a recovered cluster. This
- * is enough time for the brokers to connect, and the member from which the recovery started is leader at
- * once.
- */
+/** How long a starting member waits for a leader after it has switched its data to a recovered cluster. The wait only has to cover the time for the brokers to connect, because the member from which the recovery started becomes leader at once. */
 const RECOVERED_LEADER_WAIT_MS = 3000;
 
 /** Returns the next step of a member with a used directory. The first case that applies decides. */
-export function decideWithData(input: StartInput): Step {
-  const identity = resolveIdentity(input);
+export function decideWithData(startInput: StartInput): Step {
+  const identity = resolveIdentity(startInput);
   if (identity === undefined) return refuse({ kind: "log-lost", memberId: undefined });
-  const retirement = retirementIn(input.directory.record, identity.clusterId);
+  const retirement = retirementIn(startInput.directory.record, identity.clusterId);
   return (
-    decideForceNewCluster(input, identity) ??
-    refuseOtherClusterName(input, identity) ??
-    (retirement?.state === "replaced" ? quarantineReplacedData(input, retirement) : undefined) ??
-    refuseClone(input, identity) ??
-    confirmMove(input, identity) ??
-    writeMove(input, identity) ??
-    checkCancellation(input, identity) ??
-    checkSuccessorAtStart(input, identity) ??
-    healUnusableData(input, identity) ??
-    confirmMembership(input, identity) ??
-    (input.directory.contents === "member" ? runWithData(input, identity) : replaceLostData(input, identity))
+    decideForceNewCluster(startInput, identity) ??
+    refuseOtherClusterName(startInput, identity) ??
+    (retirement?.state === "replaced" ? quarantineReplacedData(startInput, retirement) : undefined) ??
+    refuseClone(startInput, identity) ??
+    confirmMove(startInput, identity) ??
+    writeMove(startInput, identity) ??
+    checkCancellation(startInput, identity) ??
+    checkSuccessorAtStart(startInput, identity) ??
+    healUnusableData(startInput, identity) ??
+    confirmMembership(startInput, identity) ??
+    (startInput.directory.contents === "member" ? runWithData(startInput, identity) : replaceLostData(startInput, identity))
   );
 }
 
-/**
- * Refuses to start a separate raft-node if `--cluster` differs from the cluster name in its data. `quorate
- * member` simply uses the stored name. A raft-node can't, because its gateways use the name in their own
- * flags.
- */
+/** Refuses to start a separate raft-node if `--cluster` differs from the cluster name in its data. (`quorate member` simply uses the stored name. A raft-node can't do that, because its gateways take the cluster name from their own flags.) */
 function refuseOtherClusterName({ flags }: StartInput, { cluster }: Identity): Step | undefined {
   const hasOtherClusterName = flags.isSeparateNode && cluster !== flags.cluster;
   return hasOtherClusterName ? refuse({ kind: "other-cluster-name", stored: cluster }) : undefined;
@@ -65,20 +57,20 @@ function refuseOtherClusterName({ flags }: StartInput, { cluster }: Identity): S
  * Refuses to start a clone (a copied data directory) while the original member runs. The peers would mistake
  * the clone for a restart of the member, and the original would then stop voting for good.
  */
-function refuseClone(input: StartInput, identity: Identity): Step | undefined {
+function refuseClone(startInput: StartInput, identity: Identity): Step | undefined {
   const { name, peers } = identity;
   // A clone with a different `--name` is detected later, when it uses the member id. And a member without
   // peers needs no check, because no peer could make the original stop voting.
-  if (input.flags.name !== name || peers.length === 0) return undefined;
-  const originalUrl = findRunningOriginal(input, identity);
+  if (startInput.flags.name !== name || peers.length === 0) return undefined;
+  const originalUrl = findRunningOriginal(startInput, identity);
   if (typeof originalUrl === "object") return ask(originalUrl);
   return originalUrl === undefined
     ? undefined
     : refuse({ kind: "clone-of-running-member", name, url: originalUrl });
 }
 
-function writeMove(input: StartInput, identity: Identity): Step | undefined {
-  const newRecord = recordAfterMove(input, identity);
+function writeMove(startInput: StartInput, identity: Identity): Step | undefined {
+  const newRecord = recordAfterMove(startInput, identity);
   return newRecord && write(newRecord);
 }
 
@@ -86,16 +78,16 @@ function writeMove(input: StartInput, identity: Identity): Step | undefined {
  * After a member has switched its data to a recovered cluster, asks that cluster's leader to add the member
  * under its existing id.
  */
-function confirmMembership(input: StartInput, identity: Identity): Step | undefined {
-  const { record } = input.directory;
+function confirmMembership(startInput: StartInput, identity: Identity): Step | undefined {
+  const { record } = startInput.directory;
   if (record.recovery.state !== "following") return undefined;
-  const connectStep = connectAsMember(input, identity);
+  const connectStep = connectAsMember(startInput, identity);
   if (connectStep !== undefined) return connectStep;
   const { memberId: id, clusterId, peers } = identity;
-  const outcome = requestAdmission(input, "admission", {
+  const outcome = requestAdmission(startInput, "admission", {
     id,
     clusterId,
-    requestedRole: chooseRequestedRole(input),
+    requestedRole: chooseRequestedRole(startInput),
   });
   switch (outcome.kind) {
     case "granted":
@@ -108,14 +100,11 @@ function confirmMembership(input: StartInput, identity: Identity): Step | undefi
       return write({ ...withAddresses(record, { rejoin: rejoinUrls }), recovery: NONE, retirement });
     }
     case "pending": {
-      // There may never be a leader, because the member from which the recovery started may be lost for good.
-      // A further recovery is then needed, and only a running member can show its data to that recovery and
-      // find the resulting cluster. So after a while the member runs without a leader. `review` restarts it
-      // once a leader appears.
+      // A leader may never appear, because the member from which the recovery started may be lost for good. A further recovery is then needed. Only a running member can offer its data to that recovery, and find the resulting cluster. So after a while this member stops waiting, and runs without a leader. Its periodic check (`review`) restarts it once a leader appears.
       const hasLeader =
-        findLeader(input.responses.notices ?? [], lineageOf(record, clusterId)).kind === "leader";
+        findLeader(startInput.responses.notices ?? [], lineageOf(record, clusterId)).kind === "leader";
       const stopsWaiting =
-        outcome.step.kind === "wait" && !hasLeader && input.elapsedMs >= RECOVERED_LEADER_WAIT_MS;
+        outcome.step.kind === "wait" && !hasLeader && startInput.elapsedMs >= RECOVERED_LEADER_WAIT_MS;
       return stopsWaiting ? undefined : outcome.step;
     }
   }
@@ -125,27 +114,27 @@ function confirmMembership(input: StartInput, identity: Identity): Step | undefi
  * Returns the next step for a directory in which a member has run, but whose data are gone or were moved
  * aside (quarantined).
  */
-function replaceLostData(input: StartInput, identity: Identity): Step {
-  const mayHeal = needsNewId(input) || (input.flags.autoHeal && identity.peers.length > 0);
+function replaceLostData(startInput: StartInput, identity: Identity): Step {
+  const mayHeal = needsNewId(startInput) || (startInput.flags.autoHeal && identity.peers.length > 0);
   if (!mayHeal) return refuse({ kind: "emptied", memberId: identity.memberId });
-  return connectAsMember(input, identity) ?? joinUnderNewId(input, identity.clusterId);
+  return connectAsMember(startInput, identity) ?? joinUnderNewId(startInput, identity.clusterId);
 }
 
-function runWithData(input: StartInput, identity: Identity): Step {
-  const { flags, directory } = input;
+function runWithData(startInput: StartInput, identity: Identity): Step {
+  const { flags, directory } = startInput;
   const { cluster, clusterId } = identity;
-  const abandonedUrls = abandonedPeerUrls(input, identity);
+  const abandonedUrls = abandonedPeerUrls(startInput, identity);
   const warnings: StartWarning[] = [];
   if (flags.forceNewCluster) warnings.push({ kind: "force-ignored", because: "repeated" });
   if (abandonedUrls.length > 0) warnings.push({ kind: "moved", from: abandonedUrls });
   if ((flags.explicitCluster ?? cluster) !== cluster)
     warnings.push({ kind: "token-ignored", cluster, hasMoved: abandonedUrls.length > 0 });
-  const forceFlagRecord = flags.forceNewCluster ? { clusterId, token: flags.explicitCluster } : undefined;
+  const usedForceFlag = flags.forceNewCluster ? { clusterId, token: flags.explicitCluster } : undefined;
   const lineage = lineageOf(directory.record, clusterId);
   return (
-    connectAsMember(input, identity) ?? {
+    connectAsMember(startInput, identity) ?? {
       kind: "run",
-      identity: { ...identity, forced: forceFlagRecord },
+      identity: { ...identity, forced: usedForceFlag },
       lineage,
       data: "open",
       warnings,

@@ -6,22 +6,22 @@ import { hasAbandonedFormerId, joinAsAdded, joinUnderNewId, needsNewId, joinRest
 import { refuse, type Step } from "../step";
 
 /** Returns the next step for a data directory in which no member has run yet. */
-export function decideWithoutData(input: StartInput): Step {
-  const { explicitIds, whenEmpty, autoHeal } = input.flags;
-  const { identity, agreement } = input.directory.record;
-  const flagConflict = findFlagConflict(input);
+export function decideWithoutData(startInput: StartInput): Step {
+  const { explicitIds, whenEmpty, autoHeal } = startInput.flags;
+  const { identity, agreement } = startInput.directory.record;
+  const flagConflict = findFlagConflict(startInput);
   if (flagConflict !== undefined) return refuse(flagConflict);
-  const searchStep = findCluster(input);
-  if (searchStep !== undefined) return searchStep;
+  const findClusterStep = findCluster(startInput);
+  if (findClusterStep !== undefined) return findClusterStep;
   const isFirstStartRepeated =
     agreement !== undefined || identity?.memberId === (explicitIds?.memberId ?? 0n);
   const hasLostData = whenEmpty === "lost" && !isFirstStartRepeated;
-  if (needsNewId(input) || (hasLostData && autoHeal))
+  if (needsNewId(startInput) || (hasLostData && autoHeal))
     return (
-      (wasNeverMember(input) ? joinRestoredCluster(input, explicitIds?.memberId) : undefined) ??
-      joinUnderNewId(input)
+      (wasNeverMember(startInput) ? joinRestoredCluster(startInput, explicitIds?.memberId) : undefined) ??
+      joinUnderNewId(startInput)
     );
-  return whenEmpty === "added" || identity?.origin === "joined" ? joinAsAdded(input) : bootstrap(input);
+  return whenEmpty === "added" || identity?.origin === "joined" ? joinAsAdded(startInput) : bootstrap(startInput);
 }
 
 /**
@@ -35,19 +35,18 @@ function wasNeverMember({ directory: { hasQuarantined, record } }: StartInput): 
 }
 
 /** Finds flags that don't fit an empty directory. */
-function findFlagConflict(input: StartInput): RefusalReason | undefined {
-  const { flags, directory } = input;
+function findFlagConflict(startInput: StartInput): RefusalReason | undefined {
+  const { flags, directory } = startInput;
   const { explicitIds, whenEmpty } = flags;
   const { identity, directoryId } = directory.record;
-  const isJoining = needsNewId(input);
+  const isJoining = needsNewId(startInput);
   if (flags.forceNewCluster && !isJoining && (explicitIds !== undefined || whenEmpty === "found"))
     return { kind: "force-needs-data" };
-  // Unknown files may be the data directory of a `quorate member`. A raft-node with `--join` must not start
-  // there: it would replace that member in the cluster, as if the member had lost its data.
-  const mayHaveOtherFiles = flags.isSeparateNode
-    ? hasAbandonedFormerId(input)
+  // A directory with unknown files may be the data directory of a `quorate member`. A raft-node with `--join` must not start there. It would replace that member in the cluster, as if the member had lost its data.
+  const areOtherFilesAllowed = flags.isSeparateNode
+    ? hasAbandonedFormerId(startInput)
     : isJoining || whenEmpty === "found";
-  if (directory.contents === "other-files" && !mayHaveOtherFiles) return { kind: "other-files" };
+  if (directory.contents === "other-files" && !areOtherFilesAllowed) return { kind: "other-files" };
   // An initial member's id is derived from `--initial-cluster-token`, and the other initial members may know
   // that id already. So the token must not change.
   if (explicitIds === undefined && identity?.origin === "founder" && identity.cluster !== flags.cluster)

@@ -1,10 +1,10 @@
 import { createHash, randomBytes } from "node:crypto";
 import { hexId } from "@quorate/base";
 
-/*
- * Brokers connect only if their clusters have the same name. After `--force-new-cluster` with the same token, the former members have the
- * cluster's name too, so the brokers add the new id to it. Such an id ends with a checksum of its beginning. Every member then knows
- * from its data alone what its broker must be called.
+/**
+ * Cluster ids that show whether a cluster has reused the name of a former cluster.
+ *
+ * Brokers connect only if they have the same NATS cluster name. If `--force-new-cluster` keeps the cluster's name, the former members have that name too. To keep them away, the new cluster's brokers append the new cluster id to the name. Such an id ends with a checksum of its first half. So every member can tell from the id alone which name its broker must use.
  */
 
 /**

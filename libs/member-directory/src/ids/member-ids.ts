@@ -14,17 +14,17 @@ export interface InitialMemberIdentity extends InitialMember {
  * Derives the id of an initial member from its peer URLs and the cluster's token, as etcd does. So all
  * initial members know all ids from the start.
  */
-export function initialMemberId(peerUrls: readonly string[], token: string): bigint {
-  return hashToId([...peerUrls].sort().join("") + token);
+export function initialMemberId(peerUrls: readonly string[], clusterToken: string): bigint {
+  return hashToId([...peerUrls].sort().join("") + clusterToken);
 }
 
 export function withInitialMemberIds(
   initialMembers: readonly InitialMember[],
-  token: string,
+  clusterToken: string,
 ): InitialMemberIdentity[] {
   return initialMembers.map((initialMember) => ({
     ...initialMember,
-    id: initialMemberId(initialMember.peerUrls, token),
+    id: initialMemberId(initialMember.peerUrls, clusterToken),
   }));
 }
 
@@ -39,11 +39,11 @@ export function bootstrapClusterId(
   memberIds: readonly bigint[],
   directoryIds: ReadonlyMap<bigint, string> = new Map(),
 ): bigint {
-  const bytes = Buffer.alloc(memberIds.length * 8);
+  const memberIdBytes = Buffer.alloc(memberIds.length * 8);
   [...memberIds]
     .sort((a, b) => (a < b ? -1 : 1))
-    .forEach((id, index) => bytes.writeBigUInt64BE(id, index * 8));
-  return hashToId(Buffer.concat([bytes, Buffer.from([...directoryIds.values()].sort().join(""))]));
+    .forEach((id, index) => memberIdBytes.writeBigUInt64BE(id, index * 8));
+  return hashToId(Buffer.concat([memberIdBytes, Buffer.from([...directoryIds.values()].sort().join(""))]));
 }
 
 /** Parses `--initial-cluster`: NAME=URL,NAME=URL. A name may have several URLs. */

@@ -121,10 +121,7 @@ export function upgradeOldFiles(files: OldFiles): MemberRecord {
   return withRecoveryIntent(record, toRecoveryIntent(failoverOrder, replacedClusterLineage));
 }
 
-/**
- * Merges the format 1 files into one flat record. `founding.json` and `admission.json` were written last, and
- * some builds wrote only these two files. So they take precedence wherever they differ from `lifecycle.json`.
- */
+/** Merges the files of record format 1 into one flat record. Where `founding.json` or `admission.json` differs from `lifecycle.json`, it takes precedence. Those two files were written last, and some releases wrote only those two. */
 function mergeOldFiles({
   record: storedRecord,
   bootstrap,
@@ -134,21 +131,21 @@ function mergeOldFiles({
 }: OldFiles): FlatRecord {
   const record =
     bootstrap === undefined || bootstrap.directoryId === storedRecord?.directoryId ? storedRecord : undefined;
-  const hadBegunPerRecord = record?.hasBegun === true;
+  const recordSaysMemberHasBegun = record?.hasBegun === true;
   const joinAdmissionFromAnchorFile = anchor && { memberId: anchor.memberId, isGranted: true };
   const admission =
     storedJoinAdmission === "corrupt"
       ? (record?.admission ?? joinAdmissionFromAnchorFile)
-      : (storedJoinAdmission ?? (hadBegunPerRecord ? record.admission : undefined));
+      : (storedJoinAdmission ?? (recordSaysMemberHasBegun ? record.admission : undefined));
   if (bootstrap === undefined)
-    return { ...record, admission, hasBegun: hadBegunPerRecord || hasLog === true };
+    return { ...record, admission, hasBegun: recordSaysMemberHasBegun || hasLog === true };
   const { directoryId, clusterId, hasInitialBackup, directories = new Map<bigint, string>() } = bootstrap;
   const bootstrapAgreement =
     clusterId === undefined ? undefined : { clusterId, directories, hasInitialBackup };
   return {
     ...record,
     directoryId,
-    hasBegun: bootstrap.hasBegun || hadBegunPerRecord,
+    hasBegun: bootstrap.hasBegun || recordSaysMemberHasBegun,
     agreement: bootstrapAgreement,
     admission,
   };
@@ -177,11 +174,7 @@ function toRecoveryState({
   return recoveryIntent === undefined ? { state } : { state: "applying", order: recoveryIntent, next: state };
 }
 
-/**
- * Converts the format 1 fields that track the cancellation of a recovery. Several of the fields may be set at
- * once, because some builds didn't clear one field when they set the next, or the process was killed in
- * between. In that case the state "checking" wins, so that the unfinished check is repeated.
- */
+/** Converts the format 1 fields that track the cancellation of a recovery. Several of the fields may be set at once: some releases didn't clear one field when they set the next, or the process was killed in between. The state "checking" then wins, so that the member checks again whether it can cancel the recovery. */
 function toCancellationState({ outlivedBy, isUsed, cancelled }: FlatRecord): MemberRecord["cancellation"] {
   if (outlivedBy !== undefined) return { state: "checking", predecessorUrls: outlivedBy };
   if (cancelled !== undefined) return { state: "cancelled", recovery: cancelled };
@@ -193,11 +186,7 @@ function toSplitBrainState({ split }: FlatRecord): MemberRecord["splitBrain"] {
   return { state: split.isHeld ? "fenced" : "serving", clusterId: split.clusterId, otherSide: split.rival };
 }
 
-/**
- * Converts the format 1 record of a confirmed failover to the current format. Format 1 has no revision for
- * the new cluster. So the failover is completed if the log already has the failover's entry, and is dropped
- * otherwise.
- */
+/** Converts a confirmed failover from record format 1 to the current format. Format 1 doesn't store the new cluster's first revision, so the failover can't be started anew. It is completed if the log already has the failover's entry, and is dropped otherwise. */
 function toRecoveryIntent(
   failoverIntent: z.infer<typeof FORMAT_1_FAILOVER_SCHEMA>,
   replacedClusterLineage: Lineage,

@@ -20,14 +20,14 @@ import { StorageOpenError, StorageWriteError, type AnchorMedium } from "@quorate
  * the log, to detect a log that has lost entries. Only the thread that opened the file may use this object.
  */
 export class AnchorFile implements AnchorMedium {
-  #descriptor: number | undefined;
+  #fileDescriptor: number | undefined;
 
   constructor(readonly location: string) {}
 
   read(): Uint8Array {
     try {
-      this.#descriptor = openSync(this.location, "r+");
-      return readFileSync(this.#descriptor);
+      this.#fileDescriptor = openSync(this.location, "r+");
+      return readFileSync(this.#fileDescriptor);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return new Uint8Array(0);
       throw new StorageOpenError(`Cannot read the anchor in ${this.location}: ${messageOf(error)}`, {
@@ -38,10 +38,10 @@ export class AnchorFile implements AnchorMedium {
 
   write(offset: number, bytes: Uint8Array): void {
     try {
-      if (this.#descriptor === undefined) return this.#create(offset, bytes);
-      writeAll(this.#descriptor, bytes, offset);
-      fdatasyncSync(this.#descriptor);
-      this.#restoreIfDeleted(this.#descriptor);
+      if (this.#fileDescriptor === undefined) return this.#create(offset, bytes);
+      writeAll(this.#fileDescriptor, bytes, offset);
+      fdatasyncSync(this.#fileDescriptor);
+      this.#restoreIfDeleted(this.#fileDescriptor);
     } catch (error) {
       throw new StorageWriteError(
         `A write to the anchor in ${this.location} failed. The contents of the disk are unknown until a restart. ` +
@@ -52,20 +52,20 @@ export class AnchorFile implements AnchorMedium {
   }
 
   [Symbol.dispose](): void {
-    if (this.#descriptor !== undefined) closeSync(this.#descriptor);
-    this.#descriptor = undefined;
+    if (this.#fileDescriptor !== undefined) closeSync(this.#fileDescriptor);
+    this.#fileDescriptor = undefined;
   }
 
   /**
    * Recreates the anchor file if something, such as a cleanup job, has deleted it. A member refuses to start
    * without this file.
    */
-  #restoreIfDeleted(descriptor: number): void {
+  #restoreIfDeleted(fileDescriptor: number): void {
     if (existsSync(this.location)) return;
-    const fileContent = new Uint8Array(fstatSync(descriptor).size);
-    readSync(descriptor, fileContent, 0, fileContent.length, 0);
+    const fileContent = new Uint8Array(fstatSync(fileDescriptor).size);
+    readSync(fileDescriptor, fileContent, 0, fileContent.length, 0);
     this.#create(0, fileContent);
-    closeSync(descriptor);
+    closeSync(fileDescriptor);
   }
 
   /**
@@ -73,17 +73,17 @@ export class AnchorFile implements AnchorMedium {
    * durable only after that.
    */
   #create(offset: number, bytes: Uint8Array): void {
-    this.#descriptor = openSync(this.location, "wx+", 0o600);
-    writeAll(this.#descriptor, bytes, offset);
-    fsyncSync(this.#descriptor);
+    this.#fileDescriptor = openSync(this.location, "wx+", 0o600);
+    writeAll(this.#fileDescriptor, bytes, offset);
+    fsyncSync(this.#fileDescriptor);
     syncDirectory(dirname(this.location));
   }
 }
 
-function writeAll(descriptor: number, bytes: Uint8Array, offset: number): void {
+function writeAll(fileDescriptor: number, bytes: Uint8Array, offset: number): void {
   for (let writtenBytes = 0; writtenBytes < bytes.length;)
     writtenBytes += writeSync(
-      descriptor,
+      fileDescriptor,
       bytes,
       writtenBytes,
       bytes.length - writtenBytes,

@@ -30,7 +30,7 @@ export interface FenceMarker {
   readonly isOnlyCopy: boolean;
 }
 
-const FENCE_JSON = {
+const FENCE_FILE_FORMAT = {
   format: 1,
   schema: z.object({
     part: z.enum(["state", "log"]),
@@ -60,15 +60,15 @@ export function readFence(dataDir: string): FenceMarker | undefined {
 export function writeFence(dataDir: string, marker: FenceMarker): void {
   const path = join(dataDir, FENCE_FILE);
   if (existsSync(path)) return;
-  writeJsonFile(path, FENCE_JSON, marker);
+  writeJsonFile(path, FENCE_FILE_FORMAT, marker);
 }
 
 /** Returns a message for the operator that says why the member is fenced, and how to repair the member. */
 export function explainFence(dataDir: string, marker: FenceMarker): string {
   const { memberName, memberId, at, why, part, isOnlyCopy } = marker;
-  return `${memberName} is fenced since ${at}: ${why}. Its data are kept as they are. ${remedy()}`;
+  return `${memberName} is fenced since ${at}: ${why}. Its data are kept as they are. ${remedyText()}`;
 
-  function remedy(): string {
+  function remedyText(): string {
     if (isOnlyCopy) {
       return (
         "It was the only voting member, and nobody else has them: copy the directory away, check the disk, and restore a " +
@@ -95,7 +95,7 @@ export function explainFence(dataDir: string, marker: FenceMarker): string {
  */
 export function parseFenceMarker(text: string): FenceMarker {
   try {
-    return parseStoredJson(text, FENCE_JSON, FENCE_FILE);
+    return parseStoredJson(text, FENCE_FILE_FORMAT, FENCE_FILE);
   } catch {
     return {
       part: "log",

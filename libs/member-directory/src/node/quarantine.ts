@@ -9,8 +9,8 @@ import { CORRUPT_STATE_PREFIX as STATE_PREFIX, quarantinedAt } from "./recover-m
 
 const QUARANTINE_PREFIX = "set-aside-";
 /** The name of the quarantine directory until everything has been moved into it. */
-const UNFINISHED_DIRECTORY = "setting-aside";
-/** A temporary directory that holds a replica while it is inspected. */
+const UNFINISHED_QUARANTINE_DIRECTORY = "setting-aside";
+/** The name of a temporary directory that holds a copy of a member's data while that copy is inspected. */
 export const SCRATCH_DIRECTORY = "measured.copy";
 /**
  * The file that records where the cluster's backups are. This file is never moved into quarantine, because
@@ -27,15 +27,15 @@ const MIB = 1024 * 1024;
  * @returns The new subdirectory.
  */
 export function quarantineData(dataDir: string): string {
-  moveInto(join(dataDir, UNFINISHED_DIRECTORY), dataDir, namesToQuarantine(dataDir));
+  moveInto(join(dataDir, UNFINISHED_QUARANTINE_DIRECTORY), dataDir, namesToQuarantine(dataDir));
   const quarantineDirectory = join(dataDir, nextNumberedName(dataDir, QUARANTINE_PREFIX));
-  renameSync(join(dataDir, UNFINISHED_DIRECTORY), quarantineDirectory);
+  renameSync(join(dataDir, UNFINISHED_QUARANTINE_DIRECTORY), quarantineDirectory);
   syncDirectory(dataDir);
   return quarantineDirectory;
 }
 
 export function isQuarantining(dataDir: string): boolean {
-  return existsSync(join(dataDir, UNFINISHED_DIRECTORY));
+  return existsSync(join(dataDir, UNFINISHED_QUARANTINE_DIRECTORY));
 }
 
 /** Returns the directories with quarantined data in `dataDir`. */
@@ -43,10 +43,7 @@ export function listQuarantined(dataDir: string): string[] {
   return namesWithPrefix(dataDir, QUARANTINE_PREFIX).map((name) => join(dataDir, name));
 }
 
-/**
- * Returns why a corrupt state or log must not be moved into quarantine and fetched again now, or `undefined`
- * if nothing prevents that.
- */
+/** Checks whether a member may now quarantine its corrupt state or log, and fetch it again. Returns the reason if it may not, and `undefined` if it may. */
 export function reasonNotToQuarantine(
   dataDir: string,
   part: CorruptPart,
@@ -63,8 +60,7 @@ export function reasonNotToQuarantine(
       `the disk has no room for a new copy beside the corrupt one: it needs ${Math.ceil(neededBytes / MIB)} MiB, and has ` +
       `${Math.floor(freeBytes / MIB)}. Enlarge it, or move ${QUARANTINE_PREFIX}* and ${STATE_PREFIX}* out of ${dataDir}`
     );
-  // Enforces `--auto-heal-limit` for corrupt states. The leader limits how often members are replaced, but
-  // doesn't learn when a member only fetches its state again.
+  // Enforces `--auto-heal-limit` for corrupt states. The member must do that itself. The leader limits how often members are replaced, but doesn't learn when a member only fetches its state again.
   const recentlyQuarantinedStates = namesWithPrefix(dataDir, STATE_PREFIX).filter(
     (name) => Math.abs(now - quarantinedAt(join(dataDir, name))) < HOUR_MS,
   );
@@ -74,7 +70,7 @@ export function reasonNotToQuarantine(
 
 function namesToQuarantine(dataDir: string): string[] {
   const staysInPlace = (name: string): boolean =>
-    [UNFINISHED_DIRECTORY, "lost+found", "ballast", SOURCES_FILE].includes(name) ||
+    [UNFINISHED_QUARANTINE_DIRECTORY, "lost+found", "ballast", SOURCES_FILE].includes(name) ||
     // `quorate recover` builds the replacement for the member's data in such a directory.
     name.startsWith("recovery.") ||
     name.startsWith(QUARANTINE_PREFIX) ||

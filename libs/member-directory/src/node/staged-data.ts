@@ -7,7 +7,7 @@ import { moveInto } from "./numbered-directories";
 /** The staging directory into which `--initial-backup` is restored. */
 export const STAGED_DATA_DIRECTORY = "initial-backup.new";
 /** The name of the staging directory once its data are complete. */
-const COMPLETE_DIRECTORY = "initial-backup.done";
+const COMPLETED_STAGING_DIRECTORY = "initial-backup.done";
 
 /**
  * Moves the restored data from the staging directory into the raft-node's directory. The raft-node's
@@ -15,7 +15,7 @@ const COMPLETE_DIRECTORY = "initial-backup.done";
  * one, and after a crash a second call finishes the move.
  */
 export function installStagedData(dataDir: string): void {
-  const completeDirectory = join(dataDir, COMPLETE_DIRECTORY);
+  const completeDirectory = join(dataDir, COMPLETED_STAGING_DIRECTORY);
   if (!existsSync(completeDirectory)) renameSync(join(dataDir, STAGED_DATA_DIRECTORY), completeDirectory);
   syncDirectory(dataDir);
   moveInto(dataDir, completeDirectory, readdirSync(completeDirectory));
@@ -24,5 +24,5 @@ export function installStagedData(dataDir: string): void {
 }
 
 export function isInstallingStagedData(dataDir: string): boolean {
-  return existsSync(join(dataDir, COMPLETE_DIRECTORY));
+  return existsSync(join(dataDir, COMPLETED_STAGING_DIRECTORY));
 }

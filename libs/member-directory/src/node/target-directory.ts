@@ -5,8 +5,8 @@ import { basename, dirname, join, resolve } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import { listDataDirectory } from "@quorate/options";
 
-const RESTORING_MARKER = "restoring";
-const TEMPORARY_SUFFIX = ".restoring-";
+const RESTORING_MARKER_FILE = "restoring";
+const TEMPORARY_DIRECTORY_SUFFIX = ".restoring-";
 
 /** The target directory of a restore can't be used. */
 export class RestoreTargetError extends Error {
@@ -25,7 +25,7 @@ export class RestoreTargetError extends Error {
 export async function fillDirectory<T>(target: string, fill: (directory: string) => Promise<T>): Promise<T> {
   const path = resolve(target);
   const targetExists = checkRestoreTarget(path);
-  const workDirectory = targetExists ? path : `${path}${TEMPORARY_SUFFIX}${randomBytes(4).toString("hex")}`;
+  const workDirectory = targetExists ? path : `${path}${TEMPORARY_DIRECTORY_SUFFIX}${randomBytes(4).toString("hex")}`;
   try {
     if (!targetExists) {
       mkdirSync(dirname(path), { recursive: true });
@@ -75,7 +75,7 @@ export function unfinishedRestores(target: string): string[] {
   const path = resolve(target);
   try {
     const names = readdirSync(dirname(path)).filter((name) =>
-      name.startsWith(basename(path) + TEMPORARY_SUFFIX),
+      name.startsWith(basename(path) + TEMPORARY_DIRECTORY_SUFFIX),
     );
     return names.map((name) => join(dirname(path), name));
   } catch {
@@ -88,19 +88,19 @@ export function unfinishedRestores(target: string): string[] {
  * partly deleted data.
  */
 function clearDirectory(directory: string): void {
-  const names = listDataDirectory(directory).filter((name) => name !== RESTORING_MARKER);
-  for (const name of [...names, RESTORING_MARKER])
+  const names = listDataDirectory(directory).filter((name) => name !== RESTORING_MARKER_FILE);
+  for (const name of [...names, RESTORING_MARKER_FILE])
     rmSync(join(directory, name), { recursive: true, force: true });
 }
 
 /** Whether the directory holds a member that was restored only in part. */
 export function isHalfRestored(directory: string): boolean {
-  return existsSync(join(directory, RESTORING_MARKER));
+  return existsSync(join(directory, RESTORING_MARKER_FILE));
 }
 
 /** Durably writes the marker file that keeps any member from starting in this directory during a restore. */
 export function markHalfRestored(directory: string): void {
-  writeFileSync(join(directory, RESTORING_MARKER), "", { mode: 0o600, flush: true });
+  writeFileSync(join(directory, RESTORING_MARKER_FILE), "", { mode: 0o600, flush: true });
   syncDirectory(directory);
 }
 
@@ -110,7 +110,7 @@ export function markHalfRestored(directory: string): void {
  */
 export function markRestored(directory: string): void {
   syncDirectory(directory);
-  rmSync(join(directory, RESTORING_MARKER), { force: true });
+  rmSync(join(directory, RESTORING_MARKER_FILE), { force: true });
   syncDirectory(directory);
   syncDirectory(dirname(directory));
 }

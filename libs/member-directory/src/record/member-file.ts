@@ -9,7 +9,7 @@ import { inferForced } from "../migrations/infer-forced";
 import { IDENTITY } from "../record-schema";
 
 /** The format of `member.json`. `forced` is `null` if the last start had no `--force-new-cluster`. */
-const MEMBER_JSON = { format: 1, schema: IDENTITY.extend({ forced: IDENTITY.shape.forced.nullable() }) };
+const MEMBER_FILE_FORMAT = { format: 1, schema: IDENTITY.extend({ forced: IDENTITY.shape.forced.nullable() }) };
 
 /** The file that holds a member's identity. The file lies next to the subdirectory `member`. */
 export const MEMBER_FILE = "member.json";
@@ -22,7 +22,7 @@ export const MEMBER_FILE = "member.json";
 export function readMember(dataDir: string): Identity | undefined {
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
-    const storedIdentity = readJsonFile(join(dataDir, MEMBER_FILE), MEMBER_JSON);
+    const storedIdentity = readJsonFile(join(dataDir, MEMBER_FILE), MEMBER_FILE_FORMAT);
     if (storedIdentity === undefined) return undefined;
     const { forced = inferForced(storedIdentity) } = storedIdentity;
     return { ...storedIdentity, forced: forced ?? undefined };
@@ -45,5 +45,5 @@ export function readMember(dataDir: string): Identity | undefined {
 export async function writeMember(dataDir: string, member: Identity): Promise<void> {
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
   const storedIdentity = { ...member, forced: member.forced ?? null };
-  await replaceFileAsync(join(dataDir, MEMBER_FILE), formatStoredJson(MEMBER_JSON, storedIdentity));
+  await replaceFileAsync(join(dataDir, MEMBER_FILE), formatStoredJson(MEMBER_FILE_FORMAT, storedIdentity));
 }

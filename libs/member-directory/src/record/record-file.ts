@@ -10,7 +10,7 @@ import { readOldRecord, removeOldFiles } from "../migrations/old-record-files";
 import { readAnchor, LOG_DIRECTORY } from "../node/read-anchor";
 import { RECORD, RECORD_FILE, RECORD_FORMAT } from "../record-schema";
 
-const RECORD_JSON = { format: RECORD_FORMAT, schema: RECORD };
+const RECORD_FILE_FORMAT = { format: RECORD_FORMAT, schema: RECORD };
 
 /**
  * Reads the member's lifecycle record (identity, membership and recovery state) from a raft-node's directory,
@@ -69,14 +69,10 @@ export function hasActiveLog(dataDir: string): boolean {
 }
 
 function readStoredRecord(dataDir: string): MemberRecord | undefined {
-  return readJsonFileUnlessCorrupt(join(dataDir, RECORD_FILE), RECORD_JSON) ?? readOldRecord(dataDir);
+  return readJsonFileUnlessCorrupt(join(dataDir, RECORD_FILE), RECORD_FILE_FORMAT) ?? readOldRecord(dataDir);
 }
 
-/**
- * Infers the member's lifecycle record when there is no usable record file. A member with a Raft log may have
- * voted, so it counts as active. If the record file is corrupt, it may have held a member id that the leader
- * granted. That id is then read from the anchor file, which stores the member's ids too.
- */
+/** Infers the member's lifecycle record when there is no usable record file. A member with a Raft log may have voted, so it counts as active. A corrupt record file may have held a member id that the leader granted. In that case the id is read from the anchor file, which stores it too. */
 function inferRecordFromLog(dataDir: string): MemberRecord {
   if (!existsSync(join(dataDir, LOG_DIRECTORY))) return NO_RECORD;
   const admittedId = existsSync(join(dataDir, RECORD_FILE)) ? readAnchor(dataDir)?.memberId : undefined;
@@ -84,7 +80,7 @@ function inferRecordFromLog(dataDir: string): MemberRecord {
 }
 
 function replaceRecord(dataDir: string, record: MemberRecord): void {
-  writeJsonFile(join(dataDir, RECORD_FILE), RECORD_JSON, record);
+  writeJsonFile(join(dataDir, RECORD_FILE), RECORD_FILE_FORMAT, record);
   removeOldFiles(dataDir);
 }
 

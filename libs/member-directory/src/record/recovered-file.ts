@@ -12,14 +12,16 @@ import { RECOVERY_ID } from "../record-schema";
 import { readRecoveryFile, RECOVERY_FORMAT } from "./recovery-file";
 
 const RECOVERED_FILE = "recovered.json";
-const RECOVERED_JSON = {
+const RECOVERED_FILE_FORMAT = {
   format: RECOVERY_FORMAT,
   schema: z.object({
     /** The ids of the clusters that this member's cluster has replaced, newest first. */
     formerIds: z.array(ID),
+    /** The peer URLs of a cluster that the member must join. */
     rejoin: z.array(z.string()).optional(),
-    /** The stored name of `EtcdRestore.revivedClusterId`. */
+    /** The id of a replaced cluster that a restore with etcd's tools has brought back (`revivedClusterId` in the member record). */
     rival: ID.optional(),
+    /** The recovery that was cancelled, if the member is returning to the former cluster. */
     cancelled: RECOVERY_ID.optional(),
   }),
 };
@@ -39,7 +41,7 @@ export function writeRecoveredFile(directory: string, record: MemberRecord): voi
   if (replacedClusterIds.length === 0 && rejoinUrls === undefined && revivedClusterId === undefined)
     rmSync(path, { force: true });
   else
-    writeJsonFile(path, RECOVERED_JSON, {
+    writeJsonFile(path, RECOVERED_FILE_FORMAT, {
       formerIds: replacedClusterIds,
       rejoin: rejoinUrls,
       rival: revivedClusterId,
@@ -54,7 +56,7 @@ export function writeRecoveredFile(directory: string, record: MemberRecord): voi
  * @param directory The member's `--data-dir`.
  */
 export function withRecoveredFile(directory: string, record: MemberRecord): MemberRecord {
-  const recoveredFile = readRecoveryFile(join(directory, RECOVERED_FILE), RECOVERED_JSON);
+  const recoveredFile = readRecoveryFile(join(directory, RECOVERED_FILE), RECOVERED_FILE_FORMAT);
   return {
     ...record,
     lineage: resolveLineage(record, recoveredFile?.formerIds ?? []),
@@ -64,11 +66,7 @@ export function withRecoveredFile(directory: string, record: MemberRecord): Memb
   };
 }
 
-/**
- * Returns the cluster's lineage (its identity and the clusters that it has replaced), from the record or else
- * from the ids in `recovered.json`. That file may be stale, because it stays when an operator restores
- * `member/`. So its ids are used only if the cluster id is one that a recovery can have created.
- */
+/** Returns the cluster's lineage (its identity and the clusters that it has replaced). The lineage comes from the record, or else from the replaced cluster ids in `recovered.json`. That file may be stale, because it stays in place when an operator restores `member/`. So it is used only if the member's cluster id has the checksum that a recovery puts into such ids. */
 function resolveLineage(
   { identity, lineage }: MemberRecord,
   replacedClusterIds: readonly bigint[],

@@ -2,6 +2,7 @@
 import { CorruptJsonError, readJsonFile, type JsonFormat } from "@quorate/storage";
 import { StoredMemberError } from "../errors";
 
+/** The format version of the JSON files that `quorate recover` writes. */
 export const RECOVERY_FORMAT = 1;
 
 /**
