@@ -45,9 +45,9 @@ export class DirectoryStore implements WitnessStore {
   read(name: string, signal: AbortSignal): Promise<StoredObject> {
     const directory = join(this.directory, name);
     return this.#runExclusively(signal, async () => {
-      const listing = readdir(directory);
-      if (await failsWith("ENOENT", listing)) return { kind: "missing" };
-      const files = await listing;
+      const pendingFileNames = readdir(directory);
+      if (await failsWith("ENOENT", pendingFileNames)) return { kind: "missing" };
+      const files = await pendingFileNames;
       const claimFiles = files.filter((file) => CLAIMED_FILE_PATTERN.test(file));
       if (claimFiles.length === 0 && files.includes(OPEN_FILE_NAME))
         return { kind: "open", version: OPEN_FILE_NAME };
@@ -114,13 +114,8 @@ export class DirectoryStore implements WitnessStore {
 
   async [Symbol.asyncDispose](): Promise<void> {}
 
-  /**
-   * Gives a new file or subdirectory the group and the permissions of the witness directory, regardless of
-   * the umask, because the voters may run under different user ids. Errors are ignored, because many network
-   * shares have no owners and refuse these changes. If the changes were needed, the witness store's test
-   * fails later.
-   */
-  async #inheritPermissions(path: string, modeMax: number): Promise<void> {
+  /** Gives a new file or subdirectory the group and the permissions of the witness directory, regardless of the umask. This is needed because the voters may run under different user ids. Errors are ignored, because many network shares have no owners and refuse these changes. If the voters then can't access each other's files, the self-test of the store (`testStore`) fails. */
+  async #inheritPermissions(path: string, allowedModeBits: number): Promise<void> {
     const { mode, gid } = await stat(this.directory);
     const currentStats = await stat(path);
     const wasGroupInherited = await chown(path, -1, gid).then(
@@ -129,7 +124,7 @@ export class DirectoryStore implements WitnessStore {
     );
     // If the group could not be inherited, the file's own group gets only the permissions of "others".
     // Permission bits are added but never removed, because the group bits also act as the mask of an ACL.
-    const wantedMode = (wasGroupInherited ? mode : (mode & 0o707) | ((mode & 0o007) << 3)) & modeMax;
+    const wantedMode = (wasGroupInherited ? mode : (mode & 0o707) | ((mode & 0o007) << 3)) & allowedModeBits;
     if ((currentStats.mode & wantedMode) !== wantedMode)
       await chmod(path, (currentStats.mode & 0o777) | wantedMode).catch(() => undefined);
   }

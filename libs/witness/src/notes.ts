@@ -1,14 +1,9 @@
 /**
- * Progress notes record what a witness object can't: how far the cluster got, who is alive, and whether the
- * store still accepts writes.
+ * Progress notes are small files that the voters write to the witness store. They record how far the cluster has committed, which voters are alive, and whether the store still accepts writes.
  *
- * A half of the voters that claims an object asks nobody for a vote. So if its disk was rolled back, nothing
- * would stop it from leading with old data. Therefore each voter keeps a note beside the object, with the
- * last entry that it knows to be committed.
+ * When half of the voters claim the witness object, they need no vote from the other half. So if their disks were restored from an old copy, nothing would stop them from leading with old data. Therefore each voter keeps a note beside the object, with the last entry that the voter knows to be committed.
  *
- * A note can only forbid a claim. One that is late, lost or corrupt leaves the protocol as it is without
- * notes. And it forbids nothing that could have worked with intact disks, because a member that lacks a
- * committed entry can't win an election anyway.
+ * A note can only forbid a claim, and never allow one. So a late, lost or corrupt note is no worse than having no notes. With intact disks, a note forbids nothing that could have worked, because a member that lacks a committed entry can't win an election anyway.
  */
 import { hexId, parseHexId } from "@quorate/base";
 import * as z from "zod";
@@ -38,7 +33,9 @@ export interface ProgressNote {
    * the data belong to.
    */
   readonly clusterId: bigint;
+  /** A random number that tells apart clusters with the same cluster id. */
   readonly mark?: number | undefined;
+  /** The last log entry that the voter knows to be committed. */
   readonly committed: { readonly term: number; readonly index: number };
   /** When the progress note was written, in milliseconds since 1970 by the voter's clock. */
   readonly writtenAt: number;

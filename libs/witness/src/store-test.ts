@@ -14,25 +14,24 @@ import type { StoredObject, WitnessStore } from "./witness-store";
  * voters; in the test, each claim names a made-up claimant number instead.
  */
 export interface RaceResult {
+  /** True if the voter couldn't find the object in the store. */
   readonly isMissing: boolean;
-  /**
-   * The claimant numbers whose compare-and-swap the store accepted, plus the claimant that the voter read
-   * back afterwards.
-   */
+  /** The winners of the race, as this voter saw it: each made-up claimant whose compare-and-swap succeeded, and the claimant that the object named afterwards. */
   readonly winners: readonly bigint[];
 }
 
+/** A voter that takes part in the test race. */
 export interface Contender {
   readonly name: string;
   /** Makes the voter run {@link contend}, its part of the race to claim a witness object. */
-  contend(object: string, halves: readonly bigint[]): Promise<RaceResult>;
+  contend(objectName: string, claimants: readonly bigint[]): Promise<RaceResult>;
 }
 
 /**
  * The number of witness objects that the voters race for at once, and the number of such rounds. With these
  * values, the test takes about 25 round trips to the store.
  */
-const RACES = { atOnce: 8, rounds: 3 };
+const RACE_COUNTS = { atOnce: 8, rounds: 3 };
 const SWAPS_PER_VOTER = 3;
 
 /**
@@ -62,7 +61,7 @@ export async function contend(
 /**
  * Tests that a store enforces conditional writes, and that all voters share it.
  *
- * @param prefix The prefix of the names of the test's objects. It is used only once.
+ * @param prefix The prefix of the names of the test's objects. Each run of the test needs a new prefix.
  * @throws {TwoWinnersError} The store must not be used. Any other error may be temporary, as when a share was
  *   unmounted during the test.
  */
@@ -101,9 +100,9 @@ export async function testStore(
         : cause;
     }
   });
-  for (let round = 0; round < RACES.rounds; round += 1)
+  for (let round = 0; round < RACE_COUNTS.rounds; round += 1)
     await settleAll(
-      Array.from({ length: RACES.atOnce }, (_, index) =>
+      Array.from({ length: RACE_COUNTS.atOnce }, (_, index) =>
         withTemporaryObject(`${round}-${index}`, (name) => raceToClaim(name, contenders)),
       ),
     );
@@ -119,9 +118,9 @@ async function testSecondClaimIsRejected(
   const isClaimedAgain = await store.swap(name, version, [2n], signal);
   const ignoredConditionMessage = "it ignores the condition of a write (If-Match)";
   if (isClaimed && isClaimedAgain) throw new TwoWinnersError(ignoredConditionMessage);
-  expect(!isClaimedAgain, ignoredConditionMessage);
-  expect(!(await store.create(name, signal)), "it ignores the condition of a write (If-None-Match)");
-  expect(
+  requireOfStore(!isClaimedAgain, ignoredConditionMessage);
+  requireOfStore(!(await store.create(name, signal)), "it ignores the condition of a write (If-None-Match)");
+  requireOfStore(
     getClaimingVoterIds(await store.read(name, signal))[0] === 1n,
     "it doesn't return the claim that was written first",
   );
@@ -134,7 +133,7 @@ async function testDeletedObjectCannotBeClaimed(
 ): Promise<void> {
   const version = await readOpenVersion(store, name, signal);
   await store.delete(name, signal);
-  expect(
+  requireOfStore(
     !(await store.swap(name, version, [1n], signal)) && (await store.read(name, signal)).kind === "missing",
     "it ignores the condition of a write (If-Match) if the object is missing",
   );
@@ -163,7 +162,7 @@ async function raceToClaim(name: string, contenders: readonly Contender[]): Prom
 
 async function readOpenVersion(store: WitnessStore, name: string, signal: AbortSignal): Promise<string> {
   const object = await store.read(name, signal);
-  expect(object.kind === "open", "it doesn't return an object that was just created");
+  requireOfStore(object.kind === "open", "it doesn't return an object that was just created");
   return object.version;
 }
 
@@ -179,7 +178,7 @@ async function settleAll(tests: readonly Promise<void>[]): Promise<void> {
   await Promise.all(tests);
 }
 
-function expect(condition: boolean, fault: string): asserts condition {
+function requireOfStore(condition: boolean, fault: string): asserts condition {
   if (!condition) throw new UnfitStoreError(fault);
 }
 

@@ -7,10 +7,7 @@ export interface WitnessStoresDependencies {
   readonly open: (address: string) => Promise<WitnessStore>;
 }
 
-/**
- * The timeout of a request to a witness store. The Raft layer doesn't wait this long; it sends new requests
- * meanwhile.
- */
+/** The timeout of a request to a witness store. Raft doesn't wait for this timeout: it sends further requests while an earlier one is still pending. */
 export const WITNESS_REQUEST_MS = 10_000;
 /**
  * The maximum number of witness stores that are kept open. At most two are in use, while the witness is being
@@ -26,23 +23,27 @@ export class WitnessStores implements Disposable {
 
   constructor(private readonly dependencies: WitnessStoresDependencies) {}
 
-  /** @throws The store can't be opened, `work` fails, or the time is over. */
+  /**
+   * Runs `work` with the witness store at `address`, and opens the store first if necessary.
+   *
+   * @throws The store can't be opened, `work` fails, or the timeout has passed.
+   */
   use<T>(
     address: string,
     work: (store: WitnessStore, signal: AbortSignal) => Promise<T>,
     timeoutMs = WITNESS_REQUEST_MS,
   ): Promise<T> {
     if (this.#isClosed) return Promise.reject(new Error("this member stops"));
-    const deadline = new AbortController();
+    const timeoutController = new AbortController();
     // A system call on a hanging network share can't be interrupted. So on a timeout, the promise rejects
     // without waiting for the call.
     return new Promise((resolve, reject) => {
       const timer = this.dependencies.clock.setTimer(timeoutMs, () => {
-        deadline.abort(new Error(`the store has not answered within ${timeoutMs / 1000} s`));
-        reject(deadline.signal.reason as Error);
+        timeoutController.abort(new Error(`the store has not answered within ${timeoutMs / 1000} s`));
+        reject(timeoutController.signal.reason as Error);
       });
       void this.#getOrOpen(address)
-        .then((store) => work(store, deadline.signal))
+        .then((store) => work(store, timeoutController.signal))
         .then(resolve, reject)
         .finally(() => timer.cancel());
     });
@@ -53,15 +54,15 @@ export class WitnessStores implements Disposable {
    * `work`.
    */
   useObject<T>(
-    object: string,
+    objectAddress: string,
     work: (store: WitnessStore, name: string, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    const { store: address, name } = splitObjectAddress(object);
+    const { store: address, name } = splitObjectAddress(objectAddress);
     return this.use(address, (store, signal) => work(store, name, signal));
   }
 
-  delete(object: string): Promise<void> {
-    return this.useObject(object, (store, name, signal) => store.delete(name, signal));
+  delete(objectAddress: string): Promise<void> {
+    return this.useObject(objectAddress, (store, name, signal) => store.delete(name, signal));
   }
 
   [Symbol.dispose](): void {

@@ -17,10 +17,12 @@ export interface AgentGauges {
   readonly lastSuccessAt: number | undefined;
   readonly lastRevision: number | undefined;
   readonly lastBytes: number | undefined;
+  /** The number of backups in the target. */
   readonly backups: number;
   readonly isContinuous: boolean;
   /** The age of the oldest write that is not backed up, in milliseconds. `undefined` on a standby agent. */
   readonly lagMs: number | undefined;
+  /** Why the cluster doesn't count as backed up, or `undefined` if it does. */
   readonly unconfirmedReason: UnconfirmedReason | undefined;
 }
 
@@ -28,7 +30,9 @@ export interface AgentGauges {
 export class AgentMetrics {
   readonly runs: Readonly<Record<"made" | "nothing-new" | "failed", Counter>>;
   readonly verifications: Readonly<Record<"passed" | "failed", Counter>>;
+  /** The total size of the stored backups. */
   readonly bytes: Counter;
+  /** The number of backups that retention has removed. */
   readonly removed: Counter;
   readonly durations: Readonly<Record<BackupKind, Histogram>>;
 

@@ -18,6 +18,7 @@ export interface AgentServerDependencies {
   readonly subjects: Subjects;
   readonly cluster: string;
   readonly status: () => AgentStatus;
+  /** Queues a client's request for a backup. */
   readonly request: (request: BackupRequest) => void;
 }
 
@@ -33,6 +34,7 @@ const UNIMPLEMENTED = 12;
 const REQUEST_BYTES_MAX = 1024;
 const requestSchema = z.strictObject({
   full: z.boolean().default(false),
+  /** If true, a full backup is made even if the target has lost its earlier backups. */
   beginAnew: z.boolean().default(false),
   /** The rate limit for reading the member's state. 0 means no limit. */
   bytesPerSecond: z.union([z.literal(0), z.number().min(1024)]).optional(),

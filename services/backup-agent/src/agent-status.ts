@@ -5,6 +5,7 @@ import type { BackupFacts } from "@quorate/inspection";
 export interface BackupSummary {
   readonly id: string;
   readonly kind: BackupKind;
+  /** The id of the backup on which this incremental backup builds. */
   readonly parent: string | undefined;
   readonly revision: number;
   readonly createdAt: number;
@@ -13,6 +14,7 @@ export interface BackupSummary {
   readonly encrypted: boolean;
 }
 
+/** The possible reasons why the cluster doesn't count as backed up: no member responds, no leader is seen, the backup chain is incomplete, or the target is failing. */
 export const UNCONFIRMED_REASONS = ["no-member", "no-leader", "chain", "target"] as const;
 
 /** Why the cluster doesn't count as backed up. */
@@ -38,14 +40,13 @@ export interface AgentStatus extends Pick<
   readonly target: string;
   /** The address of the backup store, in the form that the `--from` flag accepts. */
   readonly targetAddress: string;
-  /**
-   * The paths, on this agent's machine, of the encryption key file and the S3 files with which the agent
-   * opens the backup store.
-   */
+  /** The path of the encryption key file on this agent's machine. */
   readonly encryptionKeyFile?: string | undefined;
+  /** The paths, on this agent's machine, of the S3 configuration files with which the agent opens the backup store. */
   readonly s3Files?: S3Files | undefined;
   /** The agent's `--bytes-per-second`, if that flag was given. */
   readonly bytesPerSecondMax?: number | undefined;
+  /** The kind of the run in progress, if any. */
   readonly running: string | undefined;
   readonly late: boolean;
   readonly continuous: boolean;
@@ -57,6 +58,7 @@ export interface AgentStatus extends Pick<
   readonly lastSuccessAt: number | undefined;
   readonly lastFailure: { readonly at: number; readonly reason: string } | undefined;
   readonly last: BackupSummary | undefined;
+  /** When each kind of run is due next. */
   readonly next: Readonly<Record<BackupKind | "verify", number | undefined>>;
 }
 

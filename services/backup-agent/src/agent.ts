@@ -58,6 +58,7 @@ export interface AgentOptions {
   readonly isContinuous?: boolean;
   readonly schedules: Pick<DueRunsOptions, "full" | "incremental" | "verify">;
   readonly retention: RetentionPolicy;
+  /** Backups count as late after this time without a successful run. */
   readonly lateAfterMs: number;
   /** The rate limit for reading a member's state. See {@link MemberSource}. */
   readonly bytesPerSecondMax: number | undefined;
@@ -69,6 +70,7 @@ export interface AgentDependencies extends Pick<VerificationDependencies, "resto
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
+  /** The wall clock (system time), which may jump. */
   readonly wall: WallClock;
   readonly logger: Logger;
   readonly tracer: Tracer;
@@ -80,19 +82,19 @@ export interface AgentDependencies extends Pick<VerificationDependencies, "resto
 }
 
 const ELECTION_ANNOUNCE_INTERVAL_MS = 1000;
-const TICK_MS = 250;
+const SCHEDULER_TICK_INTERVAL_MS = 250;
 /**
  * How often the agent polls the cluster's revision and records it with a timestamp. This is the precision of
  * a point-in-time restore.
  */
-const POLL_INTERVAL_MS = 1000;
+const REVISION_POLL_INTERVAL_MS = 1000;
 /**
  * A backup run without progress for this long counts as stuck. The limit is generous, because hashing a large
  * store alone takes minutes.
  */
 const RUN_STUCK_MS = 60 * 60 * 1000;
 const FAILED_RUN_RETRY_MS = 60_000;
-const STORE_RETRY_MS = 10_000;
+const STORE_LISTING_RETRY_MS = 10_000;
 /**
  * If writing a segment of a continuous backup makes no progress for this long, the backup store is considered
  * stuck. An unresponsive member can't be the cause, because that would have failed the write earlier.
@@ -106,17 +108,18 @@ const SEGMENT_STUCK_MS = 20_000;
 export class BackupAgent {
   readonly #election: AgentElection;
   readonly #scheduler: BackupScheduler;
-  readonly #continuous: ContinuousBackup | undefined;
+  readonly #continuousBackup: ContinuousBackup | undefined;
   readonly #merger: SegmentMerger;
   readonly #health: BackupHealth;
   readonly #catalog: BackupCatalog;
   readonly #targetMonitor: TargetMonitor;
   readonly #targetGuard: TargetGuard;
+  /** Decides whether the cluster counts as backed up. */
   readonly #evidence: BackupEvidence;
   readonly #metrics: AgentMetrics;
   readonly #dueRuns: DueRuns;
   readonly #server: AgentServer;
-  readonly #source: MemberSource;
+  readonly #memberSource: MemberSource;
   readonly #timestamps = new RevisionTimestamps();
   readonly #clockJumps: ClockJumpDetector;
   readonly #ownIdentity: AgentStatus["active"];
@@ -134,18 +137,18 @@ export class BackupAgent {
     const { cluster, key, schedules, retention, lateAfterMs, bytesPerSecondMax, scratchDirectory } = options;
     this.#startedAt = wall.wallNow();
     this.#clockJumps = new ClockJumpDetector(dependencies);
-    const self = { id: randomHex(8), name: options.name, startedAt: this.#startedAt };
-    this.#ownIdentity = self;
-    this.#election = new AgentElection({ self, intervalMs: ELECTION_ANNOUNCE_INTERVAL_MS }, dependencies);
-    this.#source = new MemberSource(bytesPerSecondMax, dependencies);
+    const ownIdentity = { id: randomHex(8), name: options.name, startedAt: this.#startedAt };
+    this.#ownIdentity = ownIdentity;
+    this.#election = new AgentElection({ self: ownIdentity, intervalMs: ELECTION_ANNOUNCE_INTERVAL_MS }, dependencies);
+    this.#memberSource = new MemberSource(bytesPerSecondMax, dependencies);
     const repository = new BackupRepository({ cluster, key }, { store });
     const catalog = new BackupCatalog({ repository });
     this.#catalog = catalog;
     this.#dueRuns = new DueRuns({ ...schedules, retryMs: FAILED_RUN_RETRY_MS });
     this.#metrics = new AgentMetrics(registry, () => this.#readGauges());
-    const events = new BackupEvents(self.id, store.location, () => wall.wallNow());
+    const timelineEvents = new BackupEvents(ownIdentity.id, store.location, () => wall.wallNow());
     const abortController = new AbortController();
-    const publish: BackupHealthDependencies["publish"] = (event, details) =>
+    const publishBackupEvent: BackupHealthDependencies["publish"] = (event, details) =>
       transport.publish(
         subjects.backupEvent(event),
         utf8(JSON.stringify({ event, cluster, agent: options.name, time: wall.wallNow(), ...details })),
@@ -157,34 +160,34 @@ export class BackupAgent {
       wall,
       logger,
       tracer,
-      publish,
+      publish: publishBackupEvent,
       signal: abortController.signal,
     };
     const addFailureToTimeline = (text: string): void =>
-      void this.#source.addToTimeline(events.failedEvent(text));
+      void this.#memberSource.addToTimeline(timelineEvents.failedEvent(text));
     this.#health = new BackupHealth(lateAfterMs, { ...baseDependencies, failed: addFailureToTimeline });
-    const guard = new TargetGuard(
+    const targetGuard = new TargetGuard(
       { target: options.targetAddress, agent: options.name, host: options.host },
-      { store, repository, catalog, source: this.#source },
+      { store, repository, catalog, source: this.#memberSource },
     );
-    this.#targetGuard = guard;
+    this.#targetGuard = targetGuard;
     const sharedDependencies = {
       ...baseDependencies,
-      guard,
-      source: this.#source,
+      guard: targetGuard,
+      source: this.#memberSource,
       health: this.#health,
       timestamps: this.#timestamps,
       metrics: () => this.#metrics,
       randomIdSuffix: () => randomHex(4),
     };
-    const tracker = new HistoryTracker(sharedDependencies);
+    const historyTracker = new HistoryTracker(sharedDependencies);
     const merger = new SegmentMerger(sharedDependencies);
     this.#merger = merger;
-    const monitor = new TargetMonitor({ ...sharedDependencies, tracker, merger });
-    this.#targetMonitor = monitor;
+    const targetMonitor = new TargetMonitor({ ...sharedDependencies, tracker: historyTracker, merger });
+    this.#targetMonitor = targetMonitor;
     const evidence = new BackupEvidence({
       ...sharedDependencies,
-      listingFault: () => monitor.fault,
+      listingFault: () => targetMonitor.fault,
       targetFault: () => this.targetFault,
     });
     this.#evidence = evidence;
@@ -192,7 +195,7 @@ export class BackupAgent {
       ...sharedDependencies,
       timestampsUpTo: (revision) => this.#timestamps.upTo(revision),
     });
-    const continuous =
+    const continuousBackup =
       options.isContinuous === true
         ? new ContinuousBackup({
             ...sharedDependencies,
@@ -201,30 +204,30 @@ export class BackupAgent {
             chainFault: () => evidence.chainFault,
           })
         : undefined;
-    this.#continuous = continuous;
+    this.#continuousBackup = continuousBackup;
     this.#scheduler = new BackupScheduler(
-      { retryMs: STORE_RETRY_MS },
+      { retryMs: STORE_LISTING_RETRY_MS },
       {
         ...sharedDependencies,
         abort: abortController,
-        continuous,
+        continuous: continuousBackup,
         merger,
-        monitor,
+        monitor: targetMonitor,
         evidence,
         dueRuns: this.#dueRuns,
-        retention: new BackupRetention(retention, { ...sharedDependencies, monitor }),
+        retention: new BackupRetention(retention, { ...sharedDependencies, monitor: targetMonitor }),
         run: new BackupRun(options, {
           ...sharedDependencies,
           writer,
-          tracker,
-          prepareStreamChoice: continuous?.prepareStreamChoice.bind(continuous),
+          tracker: historyTracker,
+          prepareStreamChoice: continuousBackup?.prepareStreamChoice.bind(continuousBackup),
         }),
         verification: new Verification(scratchDirectory, {
           ...sharedDependencies,
           restore: dependencies.restore,
-          isFullBackupUrgent: () => continuous?.lacksBase === true,
+          isFullBackupUrgent: () => continuousBackup?.lacksBase === true,
         }),
-        onBackupMade: (backup) => void this.#source.addToTimeline(events.madeEvent(backup)),
+        onBackupMade: (backup) => void this.#memberSource.addToTimeline(timelineEvents.madeEvent(backup)),
       },
     );
     this.#server = new AgentServer({
@@ -261,10 +264,10 @@ export class BackupAgent {
     const disconnectedMs = clock.now() - (this.#disconnectedAt ?? clock.now());
     if (disconnectedMs > lateAfterMs)
       return `no connection to a broker for ${Math.floor(disconnectedMs / 1000)} s`;
-    const { running } = this;
-    const msSinceProgress = Math.max(this.#scheduler.msSinceProgress, this.#continuous?.msSinceProgress ?? 0);
+    const { running: currentActivity } = this;
+    const msSinceProgress = Math.max(this.#scheduler.msSinceProgress, this.#continuousBackup?.msSinceProgress ?? 0);
     if (msSinceProgress <= Math.max(lateAfterMs, RUN_STUCK_MS)) return undefined;
-    return `no progress for ${Math.floor(msSinceProgress / 1000)} s (${running})`;
+    return `no progress for ${Math.floor(msSinceProgress / 1000)} s (${currentActivity})`;
   }
 
   /**
@@ -274,7 +277,7 @@ export class BackupAgent {
   get running(): string | undefined {
     return (
       this.#scheduler.running ??
-      (this.#continuous?.work && "piece") ??
+      (this.#continuousBackup?.work && "piece") ??
       (this.#merger.work && "merge") ??
       (this.#targetMonitor.work && "check")
     );
@@ -282,9 +285,9 @@ export class BackupAgent {
 
   /** How recent the backups of this agent are. */
   get recency(): BackupRecency {
-    const { last } = this.#scheduler;
+    const { last: lastBackup } = this.#scheduler;
     return {
-      last: last && { id: last.id, revision: last.revision, createdAt: last.createdAt },
+      last: lastBackup && { id: lastBackup.id, revision: lastBackup.revision, createdAt: lastBackup.createdAt },
       lastVerification: this.#health.verification,
     };
   }
@@ -298,8 +301,8 @@ export class BackupAgent {
     this.#election.start();
     const { clock } = this.dependencies;
     this.#timers.push(
-      setAlignedInterval(clock, TICK_MS, () => this.#tick()),
-      setAlignedInterval(clock, POLL_INTERVAL_MS, () => void this.#poll()),
+      setAlignedInterval(clock, SCHEDULER_TICK_INTERVAL_MS, () => this.#tick()),
+      setAlignedInterval(clock, REVISION_POLL_INTERVAL_MS, () => void this.#poll()),
     );
   }
 
@@ -334,7 +337,7 @@ export class BackupAgent {
 
   #checkStall(): void {
     const { location, retryReason } = this.dependencies.store;
-    const msSinceProgress = this.#continuous?.msSinceProgress ?? 0;
+    const msSinceProgress = this.#continuousBackup?.msSinceProgress ?? 0;
     const stallCause =
       retryReason ??
       (msSinceProgress > SEGMENT_STUCK_MS
@@ -369,23 +372,21 @@ export class BackupAgent {
     this.#isPolling = true;
     try {
       const lastBackup = this.#catalog.ownHistory?.ownBackups.at(-1);
-      const view = await this.#source.survey();
-      const time = this.dependencies.wall.wallNow();
+      const view = await this.#memberSource.survey();
+      const wallTimeMs = this.dependencies.wall.wallNow();
       // A timestamp is recorded only if there is a leader and the status is up to date. Otherwise the
       // revision may be stale, but a point-in-time restore would treat the revision as exact.
       const addTimestamp = (): void => {
-        if (view.hasLeader && view.isCurrent) this.#timestamps.add(time, view);
+        if (view.hasLeader && view.isCurrent) this.#timestamps.add(wallTimeMs, view);
       };
-      // If the revision hasn't changed since the last segment of the continuous backup, a timestamp would
-      // also imply that users, roles and quotas are unchanged. Only a comparison can show that, so in this
-      // case `step` compares and then adds the timestamp.
-      if (view.revision > (this.#continuous?.revision ?? 0)) addTimestamp();
+      // In a continuous backup, a timestamp for an unchanged revision claims that the last segment is still current. That includes users, roles and quotas, which change without a new revision. So if the revision is unchanged, the timestamp isn't added here. `step` below first compares that metadata, and adds the timestamp only if it is unchanged too.
+      if (view.revision > (this.#continuousBackup?.revision ?? 0)) addTimestamp();
       this.#evidence.observe(view, lastBackup);
-      if (this.#scheduler.isOpen) this.#continuous?.step(view, addTimestamp);
+      if (this.#scheduler.isOpen) this.#continuousBackup?.step(view, addTimestamp);
       guardTelemetry("metrics", () => this.#sendStatusReport(view.members));
     } catch (error) {
       if (!(error instanceof SourceError)) throw error; // no member answered, so the revision is unknown
-      this.#continuous?.recordFailure(error);
+      this.#continuousBackup?.recordFailure(error);
     } finally {
       this.#isPolling = false;
     }
@@ -418,19 +419,19 @@ export class BackupAgent {
       lastRevision: lastBackup?.revision,
       lastBytes: lastBackup?.data.bytes,
       backups: backupCount,
-      isContinuous: this.#continuous !== undefined,
+      isContinuous: this.#continuousBackup !== undefined,
       lagMs: this.#lagMs,
       unconfirmedReason: this.#unconfirmedReason,
     };
   }
 
   #status(): AgentStatus {
-    const { last, running } = this.#scheduler;
+    const { last: lastBackup, running: currentRunKind } = this.#scheduler;
     const { lateness, successAt, failure, verification } = this.#health;
     const { ownHistory, runningCluster, problems } = this.#catalog;
     // Backups that are encrypted with a former key don't count as unusable, because they are intact and are
     // meant to be kept.
-    const unusable = problems.filter(({ error }) => error.code !== "backup-key");
+    const unusableBackups = problems.filter(({ error }) => error.code !== "backup-key");
     return {
       active: this.#ownIdentity,
       standby: this.#election.others,
@@ -438,9 +439,9 @@ export class BackupAgent {
       targetAddress: this.options.targetAddress,
       ...this.options.files,
       bytesPerSecondMax: this.options.bytesPerSecondMax,
-      running,
+      running: currentRunKind,
       late: lateness !== undefined,
-      continuous: this.#continuous !== undefined,
+      continuous: this.#continuousBackup !== undefined,
       lagMs: this.#lagMs,
       lastSuccessAt: successAt,
       lastFailure: failure,
@@ -449,8 +450,8 @@ export class BackupAgent {
       lastVerification: verification,
       histories: runningCluster &&
         ownHistory && { own: ownHistory.id, foreign: this.#targetMonitor.foreign.map(({ id }) => id) },
-      unusable: unusable.at(-1) && { count: unusable.length, newest: unusable.at(-1)!.id },
-      last: last && summarizeBackup(last),
+      unusable: unusableBackups.at(-1) && { count: unusableBackups.length, newest: unusableBackups.at(-1)!.id },
+      last: lastBackup && summarizeBackup(lastBackup),
       next: this.#dueRuns.next(),
     };
   }

@@ -10,6 +10,7 @@ export interface MadeBackup {
 
 /** Creates the events with which one process reports its backups in the cluster's timeline (event log). */
 export class BackupEvents {
+  /** The id of the timeline event that counts the failures of the current period, and the count so far. */
   #currentFailureAggregate = { id: "", count: 0 };
 
   /**

@@ -37,8 +37,8 @@ export function cronSchedule(pattern: string, timeZone: string): RunSchedule {
  */
 export function cronFault(pattern: string, timeZone: string, now = Date.now()): string | undefined {
   try {
-    const next = cronSchedule(pattern, timeZone).after(now);
-    return next === undefined && pattern !== NEVER
+    const nextRunAt = cronSchedule(pattern, timeZone).after(now);
+    return nextRunAt === undefined && pattern !== NEVER
       ? `this date never comes. For no such runs, write "${NEVER}"`
       : undefined;
   } catch (error) {

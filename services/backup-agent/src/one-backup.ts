@@ -58,7 +58,7 @@ export async function makeBackup(
     clock: systemClock,
     randomTransferId,
   });
-  const events = new BackupEvents(randomBytes(4).toString("hex"), store.location, Date.now);
+  const timelineEvents = new BackupEvents(randomBytes(4).toString("hex"), store.location, Date.now);
   const catalog = new BackupCatalog({ repository });
   const guard = new TargetGuard({ target, host: hostname() }, { store, repository, catalog, source });
   using _lossPermit = acceptsLoss ? guard.permitLoss() : undefined;
@@ -87,10 +87,10 @@ export async function makeBackup(
     .catch(async (error: unknown) => {
       // If no member responds, the failure can't be reported to the timeline.
       if (!signal.aborted && !(error instanceof SourceError))
-        await source.addToTimeline(events.failedEvent(`the ${kind} backup failed: ${messageOf(error)}`));
+        await source.addToTimeline(timelineEvents.failedEvent(`the ${kind} backup failed: ${messageOf(error)}`));
       throw error;
     });
   if (outcome.kind === "made")
-    await source.addToTimeline(events.madeEvent({ ...outcome.manifest, bytes: outcome.manifest.data.bytes }));
+    await source.addToTimeline(timelineEvents.madeEvent({ ...outcome.manifest, bytes: outcome.manifest.data.bytes }));
   return toBackupNotice(outcome);
 }

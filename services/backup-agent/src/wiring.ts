@@ -45,7 +45,7 @@ import type { AgentProcessOptions } from "./options";
 import { followKeyFile } from "./renewed-key";
 import { systemWallClock } from "./wall-clock";
 
-const TRANSFER_ID_LIMIT = 2 ** 47;
+const TRANSFER_ID_UPPER_BOUND = 2 ** 47;
 /**
  * The time between attempts to reconnect to a broker, in milliseconds. A backup is not urgent, and frequent
  * attempts would load the broker.
@@ -71,8 +71,7 @@ export async function startAgent(
     environment.logger.warn("backups can be made, but not verified", { error });
   }
   const stopController = new AbortController();
-  // The agent also switches to an unrelated cluster with the same name, because `--force-new-cluster` creates
-  // such a cluster and the agents are not restarted for it. `BackupRun` checks the new cluster's data.
+  // If another cluster appears under the same name, the agent switches to it even if the clusters are unrelated. `--force-new-cluster` creates such a cluster, and the agents are not restarted for it. `BackupRun` checks the new cluster's data before backing it up.
   const runningService = await serveOneCluster(
     { followsUnrelated: true },
     environment,
@@ -96,12 +95,12 @@ async function startForCluster(
   signal: AbortSignal,
 ): Promise<RunningService> {
   const { logger, tracer } = environment;
-  await using stack = new AsyncDisposableStack();
+  await using cleanupStack = new AsyncDisposableStack();
   const shutdownState = new ShutdownState();
   const registry = new MetricRegistry();
   const startupState: { agent?: BackupAgent; transport?: Transport; waitsFor?: string | undefined } = {};
   // The HTTP server starts first, so that probes can tell a starting process from one that hangs.
-  stack.use(
+  cleanupStack.use(
     await ProbeServer.listen(probeServerOptions(options), {
       logger,
       registry,
@@ -121,16 +120,16 @@ async function startForCluster(
   const target = await locateBlobStore(options.target, { create: true, warn });
   // The backup store is opened lazily, so that its failures don't end the agent. If the agent exited,
   // Kubernetes would remove the whole pod, including the member, from its Service.
-  const store = stack.use(new DeferredBlobStore(target));
+  const store = cleanupStack.use(new DeferredBlobStore(target));
   const cluster = parseClusterName(options.cluster);
-  const encryption = { targetAddress: target.address, key, isUnencrypted: options.unencrypted };
+  const encryptionSettings = { targetAddress: target.address, key, isUnencrypted: options.unencrypted };
   // Tries the backup store once at startup. A standby agent doesn't use the store otherwise, so a broken
   // store or a missing key would go unnoticed until the agent becomes active.
-  tryTarget(store, cluster, encryption).catch((error: unknown) => {
+  tryTarget(store, cluster, encryptionSettings).catch((error: unknown) => {
     if (error instanceof EncryptionNeededError) environment.failed(error);
     else logger.warn("the target cannot be used yet", { reason: messageOf(error) });
   });
-  stack.use(await watchCredentials(options, s3Expiries));
+  cleanupStack.use(await watchCredentials(options, s3Expiries));
   const connect = (): Promise<Transport> =>
     connectService(
       { ...options, brokerWaitMs: 0 },
@@ -144,17 +143,17 @@ async function startForCluster(
   const connection = await waitForBroker(options, { clock: systemClock, connect, onWaiting, signal });
   if (connection === undefined) return { stop: () => Promise.resolve() };
   startupState.waitsFor = undefined;
-  const transport = stack.use(connection);
+  const transport = cleanupStack.use(connection);
   startupState.transport = transport;
   transport.onStatus((status) => logger.info("broker connection changed", { status }));
   const subjects = new Subjects(cluster);
-  stack.use(await binding.watch(transport, subjects));
+  cleanupStack.use(await binding.watch(transport, subjects));
   const agent = new BackupAgent(
     {
       cluster,
       name: options.name,
       host: hostname(),
-      ...encryption,
+      ...encryptionSettings,
       files: {
         encryptionKeyFile: encryptionKeyFile && resolve(encryptionKeyFile),
         s3Files: s3FilesFromEnv(process.env),
@@ -191,17 +190,17 @@ async function startForCluster(
     },
   );
   startupState.agent = agent;
-  stack.defer(() => agent.stop());
+  cleanupStack.defer(() => agent.stop());
   agent.start();
   if (encryptionKeyFile !== undefined && key !== undefined)
-    stack.use(followKeyFile(encryptionKeyFile, key, (newKey) => agent.useKey(newKey), logger));
-  stack.use(
+    cleanupStack.use(followKeyFile(encryptionKeyFile, key, (newKey) => agent.useKey(newKey), logger));
+  cleanupStack.use(
     reportPresence(
       { kind: "backup agent", name: options.name },
       { transport, subjects, clock: systemClock, backups: () => agent.recency },
     ),
   );
-  const resources = stack.move();
+  const resources = cleanupStack.move();
   return {
     stop: () => {
       shutdownState.beginShutdown();
@@ -223,5 +222,5 @@ async function tryTarget(store: DeferredBlobStore, cluster: string, choice: Encr
 
 /** Returns a random id for one transfer of a member's state. */
 export function randomTransferId(): number {
-  return randomInt(1, TRANSFER_ID_LIMIT);
+  return randomInt(1, TRANSFER_ID_UPPER_BOUND);
 }

@@ -14,9 +14,9 @@ import {
 const wire = quorate.internal.v1;
 const { READ, WRITE, READWRITE } = authpb.Permission.Type;
 
-type WireCommand = quorate.internal.v1.AuthCommand.$Properties;
+type WireAuthCommand = quorate.internal.v1.AuthCommand.$Properties;
 
-/** A cache of encoded callers. A gateway has one `Caller` object for all requests with the same token. */
+/** A cache of encoded callers (the users that send requests). It works by object identity, because a gateway uses the same `Caller` object for all requests with the same auth token. */
 const encodedCallers = new WeakMap<Caller, Uint8Array>();
 
 export function encodeCaller(caller: Caller): Uint8Array {
@@ -36,8 +36,8 @@ export function callerToWire({ user, revision, since }: Caller): quorate.interna
 /** @throws {DecodeError} */
 export function callerFromWire(message: quorate.internal.v1.Caller.$Properties): Caller {
   const revision = toSafeCounter(message.revision, "revision");
-  const since = toSafeCounter(message.since, "since");
-  return { user: message.user ?? "", revision: revision || undefined, since: since || undefined };
+  const passwordAuthRevision = toSafeCounter(message.since, "since");
+  return { user: message.user ?? "", revision: revision || undefined, since: passwordAuthRevision || undefined };
 }
 
 export function encodeAuthCommand(command: AuthCommand): Uint8Array {
@@ -92,7 +92,7 @@ export function decodeAuthCommand(bytes: Uint8Array): AuthCommand {
   throw new DecodeError("AuthCommand", "its kind is not known", { unknownKind: true });
 }
 
-function commandToWire(command: AuthCommand): WireCommand {
+function commandToWire(command: AuthCommand): WireAuthCommand {
   const { action } = command;
   switch (action) {
     case "enable":
@@ -174,6 +174,7 @@ const ACCESS_BY_PERMISSION_TYPE: ReadonlyMap<number, Access> = new Map(
   ]),
 );
 
+/** A query whether the caller may read, or write, all keys that are attached to a lease. */
 export interface LeaseAccess {
   readonly id: LeaseId;
   readonly access: "read" | "write";

@@ -27,12 +27,12 @@ const AUTH_REVISION_KEY = utf8("authRevision");
 const FIRST_AUTH_REVISION = 1;
 
 export function encodeEtcdAuth({ isEnabled, revision, users, roles }: AuthState): EtcdAuthRows {
-  const revisionRow = new Uint8Array(8);
-  writeUint64(revisionRow, 0, revision);
+  const revisionBytes = new Uint8Array(8);
+  writeUint64(revisionBytes, 0, revision);
   return {
     auth: [
       { key: AUTH_ENABLED_KEY, value: Uint8Array.of(Number(isEnabled)) },
-      { key: AUTH_REVISION_KEY, value: revisionRow },
+      { key: AUTH_REVISION_KEY, value: revisionBytes },
     ],
     users: sortedByKey([...users.values()].map(encodeUserRow)),
     roles: sortedByKey([...roles.values()].map(encodeRoleRow)),
@@ -48,10 +48,10 @@ export function encodeEtcdAuth({ isEnabled, revision, users, roles }: AuthState)
 export function decodeEtcdAuth(rows: EtcdAuthRows, tokenKey: string): AuthState {
   const authValuesByKey = new Map(rows.auth.map(({ key, value }) => [decodeUtf8(key), value]));
   const isEnabled = authValuesByKey.get(decodeUtf8(AUTH_ENABLED_KEY))?.[0] === 1;
-  const revisionRow = authValuesByKey.get(decodeUtf8(AUTH_REVISION_KEY));
+  const revisionBytes = authValuesByKey.get(decodeUtf8(AUTH_REVISION_KEY));
   const revision = Math.max(
     FIRST_AUTH_REVISION,
-    revisionRow?.length === 8 ? readUint64(revisionRow, 0) : FIRST_AUTH_REVISION,
+    revisionBytes?.length === 8 ? readUint64(revisionBytes, 0) : FIRST_AUTH_REVISION,
   );
   return createAuthState(
     { isEnabled, revision, tokenKey: isEnabled ? tokenKey : "" },
@@ -73,18 +73,18 @@ function encodeUserRow({ name, passwordHash, roles, noPassword }: User): EtcdRow
 
 function encodeRoleRow({ name, permissions }: Role): EtcdRow {
   const key = utf8(name);
-  const keyPermission = permissions.map(permissionToWire);
-  return { key, value: authpb.Role.encode({ name: key, keyPermission }).finish() };
+  const wirePermissions = permissions.map(permissionToWire);
+  return { key, value: authpb.Role.encode({ name: key, keyPermission: wirePermissions }).finish() };
 }
 
-function decodeUser(bytes: Uint8Array, sinceAuthRevision: number): User {
+function decodeUser(bytes: Uint8Array, passwordAuthRevision: number): User {
   const { name, password, roles, options } = decodeMessage("User", authpb.User, bytes);
   return {
     name: decodeUtf8(name),
     passwordHash: decodeUtf8(password),
     noPassword: options?.noPassword ?? false,
     roles: [...roles],
-    since: sinceAuthRevision,
+    since: passwordAuthRevision,
   };
 }
 

@@ -163,14 +163,14 @@ function requestOpFromWire(message: etcdserverpb.RequestOp.$Properties): Request
 }
 
 function compareFromWire(message: etcdserverpb.Compare.$Properties): Compare {
-  const result = COMPARE_RESULTS[message.result ?? 0];
+  const comparisonOperator = COMPARISON_OPERATORS[message.result ?? 0];
   // etcd accepts an unknown comparison operator, and treats the condition as true. No client sends an unknown
   // operator, so it is rejected here.
-  if (result === undefined) throw new DecodeError("Compare", `result ${message.result} is not known`);
+  if (comparisonOperator === undefined) throw new DecodeError("Compare", `result ${message.result} is not known`);
   return {
     key: message.key ?? EMPTY_BYTES,
     rangeEnd: message.rangeEnd ?? undefined,
-    result,
+    result: comparisonOperator,
     target: compareTargetFromWire(message),
   };
 }
@@ -199,7 +199,7 @@ function compareTargetFromWire(message: etcdserverpb.Compare.$Properties): Compa
 
 const SORT_ORDERS: readonly SortOrder[] = ["none", "ascend", "descend"];
 const SORT_TARGETS: readonly SortTarget[] = ["key", "version", "create", "mod", "value"];
-const COMPARE_RESULTS: readonly Compare["result"][] = ["equal", "greater", "less", "not-equal"];
+const COMPARISON_OPERATORS: readonly Compare["result"][] = ["equal", "greater", "less", "not-equal"];
 
 function revisionFromWire(value: WireInt64 | null | undefined): Revision {
   return saturatingNumber(value ?? 0) as Revision;

@@ -59,10 +59,7 @@ export interface HashKvResponse {
   readonly upTo: Revision;
 }
 
-/**
- * The maximum number of cached encoders that respond in the name of other members. No cluster has this many
- * members.
- */
+/** The maximum number of cached encoders. One encoder is cached for each member id that is put into response headers. No cluster has this many members. */
 const CACHED_ENCODERS_MAX = 64;
 
 /**
@@ -129,9 +126,9 @@ export class ResponseEncoder {
    * header.
    */
   compact(response: { readonly revision: Revision }, raftTerm: number): Uint8Array {
-    const size = this.#encodedOrigin.length + numberSize(response.revision) + numberSize(raftTerm);
-    const writer = new PartWriter(fieldSize(size), Buffer.allocUnsafe);
-    writer.begin(1, size);
+    const headerSize = this.#encodedOrigin.length + numberSize(response.revision) + numberSize(raftTerm);
+    const writer = new PartWriter(fieldSize(headerSize), Buffer.allocUnsafe);
+    writer.begin(1, headerSize);
     writer.raw(this.#encodedOrigin);
     writer.number(3, response.revision);
     writer.number(4, raftTerm);
@@ -191,9 +188,9 @@ export class ResponseEncoder {
     ).finish(true);
   }
 
-  /** Encodes an AuthState message. */
-  auth({ revision, quotaDigest }: AuthResponse, state: Uint8Array, raftTerm: number): Uint8Array {
-    const writer = this.#beginWithHeader(revision, raftTerm).uint32(tag(2, BYTES)).bytes(state);
+  /** Encodes an AuthState message, which gives the users and roles to the services that check auth tokens. `encodedAuthState` must already be encoded. */
+  auth({ revision, quotaDigest }: AuthResponse, encodedAuthState: Uint8Array, raftTerm: number): Uint8Array {
+    const writer = this.#beginWithHeader(revision, raftTerm).uint32(tag(2, BYTES)).bytes(encodedAuthState);
     writer.uint32(tag(3, VARINT)).uint64(quotaDigest);
     return writer.finish(true);
   }

@@ -39,12 +39,12 @@ export function quotaDefinitionFromWire(
   return { prefix: bytesOrEmpty(message.prefix), user: message.user ?? "", limits };
 }
 
-/** @param liveOnly See `QuotaQuery`. */
+/** @param liveOnly If true, only the quotas that limit a request rate or the number of watchers are requested. */
 export function encodeQuotaQuery(
-  list: quorate.api.v1.QuotaListRequest.$Properties,
+  listRequest: quorate.api.v1.QuotaListRequest.$Properties,
   liveOnly = false,
 ): Uint8Array {
-  return quorate.internal.v1.QuotaQuery.encode({ list, liveOnly }).finish();
+  return quorate.internal.v1.QuotaQuery.encode({ list: listRequest, liveOnly }).finish();
 }
 
 /** @throws {DecodeError} */

@@ -16,16 +16,10 @@ import { fieldSize, leaseSize, numberSize, PartWriter, repeatedSize } from "@quo
  * so the transport doesn't fragment it further.
  */
 export const PART_BYTES = 448 * 1024;
-/**
- * The maximum size of a response, because no gRPC client accepts a larger message. Measuring a response stops
- * at this size.
- */
+/** The maximum size of a response, because no gRPC client accepts a larger message. The code that computes a response's size gives up once this limit is exceeded. */
 const TOTAL_BYTES_MAX = 2 ** 31;
 
-/**
- * The number of key-values that are processed before the generator yields, so that other work can run. This
- * many take a fraction of a millisecond.
- */
+/** The number of key-values that are encoded without a pause. After that, the encoder yields so that other work can run. Encoding this many takes a fraction of a millisecond. */
 const KEY_VALUES_PER_PAUSE = 4096;
 
 /**
@@ -46,27 +40,25 @@ const ENCODED_PADDING_FIELD = Uint8Array.of(0x78, 0);
 
 type NonTxnResponseOp = Exclude<ResponseOp, { kind: "txn" }>;
 
-/**
- * The approximate encoded overheads: of one operation with its header, and of one key-value apart from its
- * key and value.
- */
+/** The approximate size that the encoding adds to each operation of a transaction, including the operation's response header. */
 const OP_OVERHEAD_BYTES = 16;
+/** The approximate size of an encoded key-value, not counting its key and its value. */
 const KEY_VALUE_OVERHEAD_BYTES = 24;
 
 /**
- * True if the encoded response would be larger than about `bytes`, or if its key-values have not been read
+ * True if the encoded response would be larger than about `limitBytes`, or if its key-values have not been read
  * from the store yet. Stops counting as soon as the result is known.
  */
-export function isLargeResponse(op: ResponseOp, bytes: number): boolean {
-  return subtractSize(op, bytes) < 0;
+export function isLargeResponse(op: ResponseOp, limitBytes: number): boolean {
+  return bytesLeftAfterResponse(op, limitBytes) < 0;
 }
 
-/** Returns `bytes` minus the size of the response, or a negative number if the response is larger. */
-function subtractSize(op: ResponseOp, bytes: number): number {
-  let remainingBytes = bytes;
+/** Returns `budgetBytes` minus the size of the response, or a negative number if the response is larger. */
+function bytesLeftAfterResponse(op: ResponseOp, budgetBytes: number): number {
+  let remainingBytes = budgetBytes;
   if (op.kind === "txn") {
     for (const nestedOp of op.response.responses)
-      if (remainingBytes >= 0) remainingBytes = subtractSize(nestedOp, remainingBytes - OP_OVERHEAD_BYTES);
+      if (remainingBytes >= 0) remainingBytes = bytesLeftAfterResponse(nestedOp, remainingBytes - OP_OVERHEAD_BYTES);
     return remainingBytes;
   }
   if (op.response.unread !== undefined) return -1;
@@ -100,12 +92,11 @@ function getKeyValues(op: NonTxnResponseOp): readonly KeyValue[] {
   }
 }
 
-export function* responseParts(op: ResponseOp, ranges: UnreadRangeReader): ResponseParts {
-  const response = new MeasuredResponse(ranges);
+/** Encodes a large response in parts. `rangeReader` reads the key-values that the response doesn't hold in memory. */
+export function* responseParts(op: ResponseOp, rangeReader: UnreadRangeReader): ResponseParts {
+  const response = new MeasuredResponse(rangeReader);
   const totalBytes = yield* response.measure(op);
-  // To the gateway, a total size of 0 means that the member has lost the response. But a range can really be
-  // empty, if its keys were deleted before the gateway requested it in parts. So an explicit `count` of 0 is
-  // sent.
+  // A total size of 0 must not be sent, because it tells the gateway that the member has lost the response. But a range can be empty, if its keys were deleted before the gateway requested the parts. So the field `count` is encoded although it is 0, which makes the size positive.
   if (totalBytes === 0 && op.kind === "range")
     return yield* generateParts(ENCODED_ZERO_COUNT_FIELD.length, (writer) => [
       writer.raw(ENCODED_ZERO_COUNT_FIELD),
@@ -175,6 +166,7 @@ const RESPONSE_OP_FIELD_NUMBERS: Readonly<Record<ResponseOp["kind"], number>> = 
   txn: 4,
 };
 
+/** The fields of a range response that follow its key-values. */
 type RangeTrailer = Pick<RangeResponse, "more" | "count">;
 
 /**
@@ -191,7 +183,7 @@ class MeasuredResponse {
 
   /** @returns The size of the response without its header. */
   *measure(op: ResponseOp): Generator<undefined, number> {
-    if (op.kind !== "txn") return yield* this.#measureKeys(op);
+    if (op.kind !== "txn") return yield* this.#measureNonTxnResponse(op);
     let totalBytes = op.response.succeeded ? 2 : 0;
     for (const nestedOp of op.response.responses) {
       const size = fieldSize(numberSize(headerRevision(nestedOp))) + (yield* this.measure(nestedOp));
@@ -202,14 +194,14 @@ class MeasuredResponse {
     return totalBytes;
   }
 
-  *#measureKeys(op: NonTxnResponseOp): Generator<undefined, number> {
+  *#measureNonTxnResponse(op: NonTxnResponseOp): Generator<undefined, number> {
     const { unread } = op.response;
     const chunks =
       unread === undefined ? splitIntoChunks(getKeyValues(op), () => 0) : this.ranges.measure(unread);
     let size = 0;
     let nextChunk = chunks.next();
     for (; nextChunk.done !== true; nextChunk = chunks.next()) {
-      for (const version of nextChunk.value) size += fieldSize(keyValueSize(version));
+      for (const keyValue of nextChunk.value) size += fieldSize(keyValueSize(keyValue));
       if (size > TOTAL_BYTES_MAX) return size;
       yield undefined;
     }
@@ -220,7 +212,7 @@ class MeasuredResponse {
   }
 
   *write(writer: PartWriter, op: ResponseOp): Generator<void, void> {
-    if (op.kind !== "txn") return yield* this.#writeKeys(writer, op);
+    if (op.kind !== "txn") return yield* this.#writeNonTxnResponse(writer, op);
     writer.number(2, op.response.succeeded ? 1 : 0);
     for (const nestedOp of op.response.responses) {
       const size = this.#nestedResponseSizes.get(nestedOp)!;
@@ -233,7 +225,7 @@ class MeasuredResponse {
     yield;
   }
 
-  *#writeKeys(writer: PartWriter, op: NonTxnResponseOp): Generator<void, void> {
+  *#writeNonTxnResponse(writer: PartWriter, op: NonTxnResponseOp): Generator<void, void> {
     const { unread } = op.response;
     if (op.kind === "delete-range") writer.number(2, op.response.deleted);
     for (const chunk of unread === undefined
@@ -270,6 +262,7 @@ function* splitIntoChunks<Item>(
 }
 
 export function writeKeyValue(writer: PartWriter, field: number, kv: KeyValue): void {
+  /** A packed key-value has its key and value at offsets in one buffer, instead of in arrays of their own. */
   const isPacked = kv instanceof PackedKeyValue;
   writer.begin(field, keyValueSize(kv));
   if (isPacked) writer.bytesSlice(1, kv.memory, kv.keyStart, kv.keyLength);

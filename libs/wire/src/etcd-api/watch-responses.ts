@@ -37,6 +37,7 @@ export type WatchRequest =
   | { readonly kind: "none" };
 
 export interface WatchResponse {
+  /** The cluster id, member id and Raft term for the response header. */
   readonly origin: WatchOrigin;
   readonly revision: number;
   /** The watch id. An id of 0 is not encoded, as is usual in protobuf. */
@@ -73,8 +74,7 @@ function watchCreateRequestFromWire(message: etcdserverpb.WatchCreateRequest.$Pr
   const rangeEnd = message.rangeEnd ?? EMPTY_BYTES;
   return {
     kind: "create",
-    // An empty key means the smallest possible key. An empty range end means a single key, which is not so in
-    // a range request.
+    // An empty key means the smallest possible key. In a watch request, unlike in a range request, an empty range end means a single key.
     range: {
       key: key.length === 0 ? SMALLEST_KEY : new Uint8Array(key),
       rangeEnd: rangeEnd.length === 0 ? undefined : new Uint8Array(rangeEnd),
@@ -95,8 +95,8 @@ const EVENTS_FIELD = 11;
 
 /** Encodes a WatchResponse, and copies each event only once. */
 export function encodeWatchResponse(response: WatchResponse): Uint8Array {
-  const head = writeHead(response).finish(true);
-  return response.events === undefined ? head : appendEvents(head, response.events);
+  const fieldsBeforeEvents = writeFieldsExceptEvents(response).finish(true);
+  return response.events === undefined ? fieldsBeforeEvents : appendEvents(fieldsBeforeEvents, response.events);
 }
 
 /**
@@ -104,14 +104,14 @@ export function encodeWatchResponse(response: WatchResponse): Uint8Array {
  * event after these bytes, so the event needn't be copied.
  */
 export function encodeBeforeEvent(response: Omit<WatchResponse, "events">, event: Uint8Array): Uint8Array {
-  return writeHead(response).uint32(tag(EVENTS_FIELD, BYTES)).uint32(event.length).finish(true);
+  return writeFieldsExceptEvents(response).uint32(tag(EVENTS_FIELD, BYTES)).uint32(event.length).finish(true);
 }
 
 /**
  * Writes all fields of a WatchResponse except the events. The fields are written directly, without a message
  * object, because a gateway does this for every event.
  */
-function writeHead(response: WatchResponse): Writer {
+function writeFieldsExceptEvents(response: WatchResponse): Writer {
   const { origin, revision, watchId, compactRevision = 0, cancelReason = "" } = response;
   const writer = Writer.create();
   writer.uint32(tag(1, BYTES)).fork();
@@ -147,9 +147,9 @@ export function watchEventsSize(events: readonly Uint8Array[]): number {
   return repeatedSize(events);
 }
 
-function appendEvents(head: Uint8Array, events: readonly Uint8Array[]): Uint8Array {
-  const writer = new PartWriter(head.length + repeatedSize(events), Buffer.allocUnsafe);
-  writer.raw(head);
+function appendEvents(fieldsBeforeEvents: Uint8Array, events: readonly Uint8Array[]): Uint8Array {
+  const writer = new PartWriter(fieldsBeforeEvents.length + repeatedSize(events), Buffer.allocUnsafe);
+  writer.raw(fieldsBeforeEvents);
   for (const event of events) writer.bytes(EVENTS_FIELD, event);
   return writer.takeOnlyPart();
 }

@@ -37,13 +37,16 @@ export interface EventWithPrevious {
  * raft node to the watch fan-outs.
  */
 export interface FeedSpan extends AuthStamp {
+  /** The store's revision before the batch. A fan-out whose last revision differs has missed a batch. */
   readonly prevRevision: Revision;
+  /** The store's revision after the batch. */
   readonly revision: Revision;
   /** The revision of the last compaction, or -1 if there has been none. */
   readonly compactRevision: Revision;
   readonly term: Term;
 }
 
+/** All fields of a batch of the event feed, except its events. */
 export interface FeedBatchHead extends FeedSpan {
   /**
    * True if the batch omits its events, because nobody is watching or because the events are too large for
@@ -95,26 +98,22 @@ export interface FeedRequest {
   readonly ownSubject: string;
   /** The fan-out's status report, for overviews of the cluster. */
   readonly note?: { readonly sender: string; readonly json: string } | undefined;
-  /**
-   * A status report of the kind "presence", sent instead of `note`. A request with this field doesn't
-   * subscribe to the event feed.
-   */
+  /** A heartbeat (a status report of the kind "presence") that tells the member that the fan-out is running. It is sent instead of `note`. A request with this field doesn't subscribe to the event feed. */
   readonly presence?: FeedRequest["note"];
 }
 
+/** A fan-out's request to read past events from a raft node's store. */
 export interface HistoryRequest {
   readonly from: EventPosition;
   readonly bytesMax: number;
 
+  /** True if each event must include the previous version of its key. */
   readonly withPrevious: boolean;
   /** Set if the response must have the users and roles. */
   readonly withUsers?: true;
   /** Set if the response should include everything that the cluster has acknowledged. */
   readonly linearizable?: true;
-  /**
-   * Set if the watchers fell behind only because of a gap in the event feed. Such watchers may read history
-   * that the raft node has retained despite a compaction.
-   */
+  /** Set if the watchers were synced, and fell behind only because of a gap in the event feed. The raft node may still hold history that is officially compacted. Only such watchers may read that history. */
   readonly wasSynced?: true;
   /** Only the events of these keys are needed. The ranges don't overlap. Default: all keys. */
   readonly ranges?: readonly KeyRange[];
@@ -126,7 +125,7 @@ export type HistoryResponse =
       readonly kind: "events";
       readonly revision: Revision;
       readonly compactRevision: Revision;
-      /** The position of the first event within its revision. */
+      /** The number of events of the first revision that come before the response's first event. Above 0 if the response starts in the middle of a revision. */
       readonly fromSub: number;
       /**
        * The position at which the response ends: all events before it are included. If this position is in
@@ -134,13 +133,11 @@ export type HistoryResponse =
        */
       readonly next: EventPosition;
       readonly events: readonly WatchEvent[];
-      /**
-       * The wasted work of the read: the number of other keys' events, and of rows, that the raft node has
-       * read but not returned.
-       */
+      /** The number of rows and events that the raft node has read without returning them, such as events of other keys. Fair queuing counts this work too. */
       readonly skipped: number;
-      /** The users and roles, if they were requested and the node knows of them. */
+      /** The encoded users and roles. Set if they were requested and the raft node has them. */
       readonly users?: Uint8Array;
+      /** The version of the users and roles that applies to these events. */
       readonly authVersion: number;
       /** Set if no quorum has confirmed a linearizable read. */
       readonly isUnconfirmed?: true;
@@ -152,30 +149,30 @@ export type HistoryResponse =
  */
 export function encodeFeedBatch(head: FeedBatchHead, events: readonly EventWithPrevious[]): Uint8Array {
   const { prevRevision, revision, compactRevision, term, authVersion, changedPrefixes = [] } = head;
-  const bare = Number(head.bare);
-  const withoutPrevious = Number(head.withoutPrevious === true);
+  const omitsEventsFlag = Number(head.bare);
+  const omitsPrevKvFlag = Number(head.withoutPrevious === true);
   const numericFieldValues = [
     prevRevision,
     revision,
     compactRevision,
     term,
-    bare,
+    omitsEventsFlag,
     authVersion,
-    withoutPrevious,
+    omitsPrevKvFlag,
   ];
   const traces = encodeRevisionTraces(head.traces);
   let size = feedEventsSize(events) + repeatedSize(changedPrefixes) + repeatedSize(traces);
-  for (const number of numericFieldValues) size += numberSize(number);
+  for (const fieldValue of numericFieldValues) size += numberSize(fieldValue);
   const writer = new PartWriter(size);
   writer.number(1, prevRevision);
   writer.number(2, revision);
   writer.number(3, compactRevision);
   writer.number(4, term);
   for (const event of events) writeFeedEvent(writer, event);
-  writer.number(6, bare);
+  writer.number(6, omitsEventsFlag);
   writer.number(7, authVersion);
   for (const prefix of changedPrefixes) writer.bytes(8, prefix);
-  writer.number(9, withoutPrevious);
+  writer.number(9, omitsPrevKvFlag);
   for (const trace of traces) writer.bytes(10, trace);
   return writer.takeOnlyPart();
 }
@@ -310,12 +307,17 @@ export function unconfirmedHistory(response: Uint8Array): Uint8Array {
   return Buffer.concat([response, wire.HistoryResponse.encode({ unconfirmed: true }).finish()]);
 }
 
+/** All fields of a `HistoryResponse`, except its events. */
 export interface HistoryHead extends AuthStamp {
   readonly revision: Revision;
   readonly compactRevision: Revision;
+  /** The number of events of the first revision that come before the response's first event. */
   readonly fromSub: number;
+  /** The position at which the response ends. */
   readonly next: EventPosition;
+  /** The encoded users and roles, if they were requested. */
   readonly users?: Uint8Array | undefined;
+  /** The number of rows and events that were read but not returned. */
   readonly skipped?: number;
 }
 
@@ -363,21 +365,21 @@ export function decodeHistoryResponse(bytes: Uint8Array): HistoryResponse {
 const EVENTS_FIELD = 5;
 
 function writeFeedEvent(writer: PartWriter, { event, prevKv }: EventWithPrevious): void {
-  const headBytes = eventSizeWithoutPrevKv(event);
-  const eventBytes = headBytes + prevKvFieldSize(prevKv);
-  writer.begin(EVENTS_FIELD, fieldSize(eventBytes) + numberSize(headBytes));
+  const sizeWithoutPrevKv = eventSizeWithoutPrevKv(event);
+  const eventBytes = sizeWithoutPrevKv + prevKvFieldSize(prevKv);
+  writer.begin(EVENTS_FIELD, fieldSize(eventBytes) + numberSize(sizeWithoutPrevKv));
   writer.begin(1, eventBytes);
   writer.number(1, wireEventType(event));
   writeKeyValue(writer, 2, event.kv);
   if (prevKv !== undefined) writeKeyValue(writer, 3, prevKv);
-  writer.number(2, headBytes);
+  writer.number(2, sizeWithoutPrevKv);
 }
 
 function feedEventsSize(events: readonly EventWithPrevious[]): number {
   let size = 0;
   for (const { event, prevKv } of events) {
-    const headBytes = eventSizeWithoutPrevKv(event);
-    size += fieldSize(fieldSize(headBytes + prevKvFieldSize(prevKv)) + numberSize(headBytes));
+    const sizeWithoutPrevKv = eventSizeWithoutPrevKv(event);
+    size += fieldSize(fieldSize(sizeWithoutPrevKv + prevKvFieldSize(prevKv)) + numberSize(sizeWithoutPrevKv));
   }
   return size;
 }

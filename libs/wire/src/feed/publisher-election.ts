@@ -9,6 +9,7 @@ const wire = quorate.internal.v1;
  * subjects. The sender is the current publisher, or is ready to become it.
  */
 export interface PublisherElectionRequest {
+  /** The id of the sending fan-out. */
   readonly source: SourceId;
   /** The newest revision that the sending fan-out knows to be published, or 0 if it knows none. */
   readonly published: Revision;

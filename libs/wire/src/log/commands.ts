@@ -29,14 +29,15 @@ export interface RawCommand {
 }
 
 interface CommandCodec<Kind> {
-  /** The name and the number of the command's field in the message `RawCommand`. */
+  /** The name of the command's field in the protobuf message `RawCommand`. */
   readonly name: Exclude<
     keyof quorate.internal.v1.RawCommand.$Properties,
     "caller" | "request" | "$unknowns"
   >;
+  /** The number of that protobuf field. */
   readonly field: number;
   readonly decode: (bytes: Uint8Array) => Extract<Command, { kind: Kind }>["request"];
-  /** The minimum cluster version that the command needs. Set only if that version is above 12. */
+  /** The minimum cluster version that the command needs. Set only if that version is above 12, which all members support. */
   readonly minClusterVersion?: number;
 }
 
@@ -72,11 +73,9 @@ const entryArena = new ByteArena();
 /**
  * Encodes the payload of a command entry: the requests of many clients, in order, without decoding them.
  *
- * The size is computed first, and each request is then written once. A generic protobuf writer would copy
- * each request four times, because of the two levels of nesting.
+ * The size is computed first, and each request is then written once. A generic protobuf writer would copy each request four times, because of the two levels of nesting.
  *
- * @param enclosingMessage If set, the result is a whole message: the already encoded fields `others`,
- *   followed by the payload as field number `field`.
+ * @param enclosingMessage If set, the payload is embedded in a larger protobuf message, which is returned instead. `others` are that message's other fields, already encoded. `field` is the payload's field number.
  */
 export function encodeCommandBatch(
   commands: readonly RawCommand[],
@@ -97,12 +96,12 @@ export function encodeCommandBatch(
     payload.set(enclosingMessage.others);
     offset = writeTagAndLength(payload, enclosingMessage.others.length, enclosingMessage.field, size);
   }
-  for (let position = 0; position < commands.length; position += 1) {
-    const { kind, bytes } = commands[position]!;
-    const caller = encodedCallers[position]!;
-    offset = writeTagAndLength(payload, offset, COMMANDS_FIELD, commandSize(bytes, caller));
+  for (let commandIndex = 0; commandIndex < commands.length; commandIndex += 1) {
+    const { kind, bytes } = commands[commandIndex]!;
+    const encodedCaller = encodedCallers[commandIndex]!;
+    offset = writeTagAndLength(payload, offset, COMMANDS_FIELD, commandSize(bytes, encodedCaller));
     offset = writeField(payload, offset, COMMAND_CODECS[kind].field, bytes);
-    if (caller !== EMPTY_BYTES) offset = writeField(payload, offset, CALLER_FIELD, caller);
+    if (encodedCaller !== EMPTY_BYTES) offset = writeField(payload, offset, CALLER_FIELD, encodedCaller);
   }
   return payload;
 }
@@ -182,7 +181,7 @@ function decodeReadRequest(raw: RawRead): ReadCommand {
  * decoding the requests.
  *
  * @param clusterVersion The cluster version at the end of the log.
- * @param minVersionByKind The minimum cluster version of each command kind that needs a version above 12.
+ * @param minVersionByKind The minimum cluster version of each command kind that needs a version above 12. All members support version 12.
  */
 export function isApplicable(
   payload: Uint8Array,
@@ -190,17 +189,17 @@ export function isApplicable(
   minVersionByKind: Partial<Record<RawCommand["kind"], number>> = MIN_VERSION_BY_KIND,
 ): boolean {
   for (let offset = 0; offset < payload.length;) {
-    const command = readTagAndLength(payload, offset, payload.length);
-    if (command?.field !== COMMANDS_FIELD) return false;
-    const request = readTagAndLength(payload, command.start, command.end);
-    if (request === undefined) return false;
-    const kind = KINDS_BY_FIELD.get(request.field);
+    const commandField = readTagAndLength(payload, offset, payload.length);
+    if (commandField?.field !== COMMANDS_FIELD) return false;
+    const requestField = readTagAndLength(payload, commandField.start, commandField.end);
+    if (requestField === undefined) return false;
+    const kind = KINDS_BY_FIELD.get(requestField.field);
     if (kind === undefined || (minVersionByKind[kind] ?? 0) > clusterVersion) return false;
-    if (request.end < command.end) {
-      const caller = readTagAndLength(payload, request.end, command.end);
-      if (caller?.field !== CALLER_FIELD || caller.end !== command.end) return false;
+    if (requestField.end < commandField.end) {
+      const callerField = readTagAndLength(payload, requestField.end, commandField.end);
+      if (callerField?.field !== CALLER_FIELD || callerField.end !== commandField.end) return false;
     }
-    offset = command.end;
+    offset = commandField.end;
   }
   return true;
 }
@@ -217,12 +216,12 @@ const CALLER_FIELD = 15;
 
 const KINDS_BY_FIELD = new Map(COMMAND_KINDS.map((kind) => [COMMAND_CODECS[kind].field, kind]));
 
-const LENGTH_DELIMITED = 2;
+const WIRE_TYPE_LENGTH_DELIMITED = 2;
 
 /** The size of a length-delimited field with a number below 16: tag, length and content. */
 function delimitedSize(contentLength: number): number {
   let size = 2 + contentLength;
-  for (let remaining = contentLength >>> 7; remaining > 0; remaining >>>= 7) size += 1;
+  for (let remainingLengthBits = contentLength >>> 7; remainingLengthBits > 0; remainingLengthBits >>>= 7) size += 1;
   return size;
 }
 
@@ -243,10 +242,10 @@ function writeField(target: Uint8Array, start: number, field: number, content: U
  */
 function writeTagAndLength(target: Uint8Array, start: number, field: number, contentLength: number): number {
   let offset = start;
-  target[offset++] = (field << 3) | LENGTH_DELIMITED;
-  let remaining = contentLength;
-  for (; remaining > 127; remaining >>>= 7) target[offset++] = (remaining & 127) | 128;
-  target[offset++] = remaining;
+  target[offset++] = (field << 3) | WIRE_TYPE_LENGTH_DELIMITED;
+  let remainingLengthBits = contentLength;
+  for (; remainingLengthBits > 127; remainingLengthBits >>>= 7) target[offset++] = (remainingLengthBits & 127) | 128;
+  target[offset++] = remainingLengthBits;
   return offset;
 }
 
@@ -269,6 +268,6 @@ function readTagAndLength(
     if (byte < 128) break;
   }
   const end = offset + length;
-  if ((tag & 7) !== LENGTH_DELIMITED || end > limit) return undefined;
+  if ((tag & 7) !== WIRE_TYPE_LENGTH_DELIMITED || end > limit) return undefined;
   return { field: tag >>> 3, start: offset, end };
 }

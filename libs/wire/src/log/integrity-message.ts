@@ -25,6 +25,7 @@ export interface Corruption {
  * doesn't see them.
  */
 export interface IntegrityMessage {
+  /** The hash of the sender's applied state, with the log index at which it was taken. */
   readonly effects?: EffectDigest;
   /** Asks the receiver for the hash of its applied state at this log index. */
   readonly effectsWanted?: number;

@@ -22,9 +22,9 @@ export interface Failure {
 
 /** Reasons of a leader to refuse a membership change or a leadership transfer. */
 export type LeaderRefusal =
-  /** After the change, too few of the voters would be members that have ever been started and responded. */
+  /** After the change, too few voters would be started members. A member counts as started if it has responded at least once. */
   | "not-enough-started"
-  /** After the change, too few of the voters would be members that are responding now. */
+  /** After the change, too few voters would be reachable. */
   | "unhealthy-cluster"
   /** The learner's log is too far behind, or the learner doesn't answer. */
   | "learner-not-ready"
@@ -33,11 +33,11 @@ export type LeaderRefusal =
   /** The transfer target did not become leader in time. */
   | "transfer-failed";
 
-/** Converts an error of the state machine. The revisions in `detail` are for logs; clients don't see them. */
+/** Converts an error of the state machine to a `Failure`. Any revisions that `detail` mentions are meant for logs, and clients don't see them. */
 export function failureOf(error: StateError | RangeTooLargeError): Failure {
   switch (error.code) {
     case "voided":
-      return { code: "internal", detail: voidedText(error.index), isVoided: true };
+      return { code: "internal", detail: unappliedRequestText(error.index), isVoided: true };
     case "quota-exceeded": {
       const { code, prefix, user, name, limit, use } = error;
       return { code, detail: quotaErrorText(error), quota: { prefix, user, name, limit, use } };
@@ -51,7 +51,7 @@ export function failureOf(error: StateError | RangeTooLargeError): Failure {
   }
 }
 
-function voidedText(index: number): string {
+function unappliedRequestText(index: number): string {
   return `no member could apply this request, so it changed nothing; the members' logs tell why, at entry ${index}`;
 }
 

@@ -15,7 +15,9 @@ export interface LeaderNotice extends PeerGossip {
   readonly leader: MemberId | undefined;
   /** The sender's own attributes, so that every member can list all members. */
   readonly member: NodeMember | undefined;
+  /** The free space in the store. Only a leader with the auto-compaction mode "space" reports it. */
   readonly room?: StoreCapacity | undefined;
+  /** True if the leader has no memory for more leases, so that gateways must refuse new leases. */
   readonly isFullOfLeases?: boolean;
   /**
    * How long the cluster may be without a leader before clients are told. See the function
@@ -29,19 +31,19 @@ export interface LeaderNotice extends PeerGossip {
 }
 
 export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
-  const { sender, term, leader, member, room, lineage, rival, sideReport } = notice;
+  const { sender, term, leader, member, room: storeCapacity, lineage, rival: otherCluster, sideReport: splitBrainReport } = notice;
   return wire.LeaderNotice.encode({
     sender: wireId(sender),
     term,
     leader: wireId(leader ?? 0n),
     member: member === undefined ? null : memberToWire(member),
-    room: room ?? null,
+    room: storeCapacity ?? null,
     isFullOfLeases: notice.isFullOfLeases || null,
     leaderLostAfterMs: notice.leaderLostAfterMs,
     lineage: lineage === undefined ? [] : [lineage, ...lineage.ancestors].map(identityToWire),
     vacated: notice.vacated?.map(({ memberId, url }) => ({ memberId: wireId(memberId), url })) ?? [],
-    rival: rival === undefined ? null : { ...rival, isUnrelated: rival.isUnrelated === true },
-    claim: sideReport === undefined ? null : sideReportToWire(sideReport),
+    rival: otherCluster === undefined ? null : { ...otherCluster, isUnrelated: otherCluster.isUnrelated === true },
+    claim: splitBrainReport === undefined ? null : splitBrainReportToWire(splitBrainReport),
     isUnused: notice.isUnused || null,
     outlived:
       lineage?.outlived?.map(({ clusterId, orderedAt }) =>
@@ -55,7 +57,7 @@ export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
 /** @throws {DecodeError} */
 export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
   const message = decodeMessage("LeaderNotice", wire.LeaderNotice, bytes);
-  const sideReport = message.claim && sideReportFromWire(message.claim);
+  const splitBrainReport = message.claim && splitBrainReportFromWire(message.claim);
   return {
     sender: unsignedId(message.sender) as MemberId,
     term: termFromWire(message.term),
@@ -71,8 +73,8 @@ export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
         url: url ?? "",
       })),
     }),
-    ...(message.rival && { rival: rivalFromWire(message.rival) }),
-    ...(sideReport && { sideReport }),
+    ...(message.rival && { rival: otherClusterFromWire(message.rival) }),
+    ...(splitBrainReport && { sideReport: splitBrainReport }),
     ...(message.isUnused && { isUnused: true }),
   };
 }
@@ -84,13 +86,14 @@ function lineageFromWire({
   origin,
 }: quorate.internal.v1.LeaderNotice): Lineage {
   const [currentIdentity, ...ancestors] = lineage.map(identityFromWire);
-  const outlivedSuccessorClusters = outlived
+  /** The clusters that a recovery created to replace this cluster, but that this cluster has outlived. */
+  const outlivedSuccessors = outlived
     .map(identityFromWire)
     .map(({ clusterId, replacedAt = 0 }) => ({ clusterId, orderedAt: replacedAt }));
   return {
     ...currentIdentity!,
     ancestors,
-    ...(outlivedSuccessorClusters.length > 0 && { outlived: outlivedSuccessorClusters }),
+    ...(outlivedSuccessors.length > 0 && { outlived: outlivedSuccessors }),
     ...(restoredIndex != null && { restoredIndex: toSafeCounter(restoredIndex, "restored_index") }),
     ...(origin && { origin: originFromWire(origin) }),
   };
@@ -130,7 +133,7 @@ function originFromWire({
   };
 }
 
-function sideReportToWire({
+function splitBrainReportToWire({
   state,
   from,
   about,
@@ -139,19 +142,16 @@ function sideReportToWire({
   return { kind: SIDE_STATE_NAMES[state], from: wireId(from), about: wireId(about), orderedAt };
 }
 
-/**
- * Converts a `SideReport` from its protobuf form. Returns `undefined` if the reported state is known only to
- * a newer release.
- */
-function sideReportFromWire({
+/** Converts a split-brain report (the state of the sender's cluster in a conflict with another cluster) from its protobuf form. Returns `undefined` if the reported state is known only to a newer release. */
+function splitBrainReportFromWire({
   kind,
   from,
   about,
   orderedAt,
 }: quorate.internal.v1.Claim.$Properties): SideReport | undefined {
   const state = parseSideState(kind);
-  const ids = { from: unsignedId(from ?? 0), about: unsignedId(about ?? 0) };
-  return state && { state, ...ids, orderedAt: toSafeCounter(orderedAt ?? 0, "ordered_at") };
+  const clusterIds = { from: unsignedId(from ?? 0), about: unsignedId(about ?? 0) };
+  return state && { state, ...clusterIds, orderedAt: toSafeCounter(orderedAt ?? 0, "ordered_at") };
 }
 
 function identityToWire({
@@ -199,7 +199,7 @@ function identityFromWire(clusterIdentity: quorate.internal.v1.ClusterIdentity.$
   };
 }
 
-function rivalFromWire({
+function otherClusterFromWire({
   url,
   isSuccessor,
   isUnrelated,

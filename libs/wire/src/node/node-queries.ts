@@ -66,6 +66,7 @@ export interface StatusWithBackups extends NodeStatus {
  */
 export interface StatusReport {
   readonly sender: string;
+  /** The kind of report, such as "gateway" or "presence", which determines the shape of `json`. */
   readonly kind: string;
   readonly json: string;
 }
@@ -86,15 +87,13 @@ export interface ExpiredLease {
   readonly id: LeaseId;
   /** The revision at which the lease's keys were deleted. */
   readonly revision: Revision;
-  /** The index of an applied log entry: the entry that ended the lease, or a later entry. */
+  /** A log index at or after the entry that ended the lease. The member has applied this index. */
   readonly index: number;
 }
 
-/**
- * Lets a node query be passed within a process as a parcel (an object that is not encoded). A plain status
- * query that arrives as a parcel is answered with a parcel of the kind {@link NODE_STATUSES}.
- */
+/** The parcel kind for node queries. A parcel is a message that is passed within a process as an object, without being encoded. If a plain status query arrives as a parcel, the response is a parcel too: see {@link NODE_STATUSES}. */
 export const NODE_QUERIES = new ParcelKind<NodeQuery>(encodeNodeQuery);
+/** The parcel kind for status responses, which lets them be passed within a process without being encoded. */
 export const NODE_STATUSES = new ParcelKind<NodeStatus>(encodeNodeStatus);
 
 export function encodeNodeQuery(query: NodeQuery): Uint8Array {

@@ -40,7 +40,9 @@ export interface ProposeRequest {
    * the proposal.
    */
   readonly gateway: bigint;
+  /** The gateway's counter of proposals. The leader uses it to drop duplicates. */
   readonly sequence: number;
+  /** The member id to put into the response headers. */
   readonly answerAs?: RespondAs;
   /**
    * True if the gateway has no memory for large responses now. The member then keeps such responses for the
@@ -79,15 +81,13 @@ export interface ReadRequest {
    */
   readonly takesLarge?: boolean;
   /**
-   * How long the reads may take. "long" means that the reads are interleaved with other work, and that a read
-   * which needs several steps is postponed. "steps" means that this request retries such a postponed read. By
-   * default the reads are short.
+   * Marks reads that may be slow. By default, reads are expected to be short.
+   *
+   * - "long": the member queues the reads fairly with other work. It doesn't perform a read that needs several steps, so the gateway must send that read again.
+   * - "steps": the request contains one read that is known to need several steps.
    */
   readonly length?: "long" | "steps" | undefined;
-  /**
-   * True if the request contains a single "slice" read, and the gateway wants that read's whole range as one
-   * large response, to be fetched in parts.
-   */
+  /** True if the gateway wants a whole range as one large response, which it then fetches in parts. The request must contain only one read, of the kind "slice". */
   readonly inParts?: boolean;
   /** Asks for a part of an earlier response. The request then contains nothing else. */
   readonly part?: ResponsePartRequest;
@@ -195,6 +195,7 @@ export interface Proposal extends Omit<ProposeRequest, "batch"> {
   readonly commands: readonly RawCommand[];
 }
 
+/** The parcel kind for proposals, which lets them be passed within a process without being encoded. */
 export const PROPOSALS = new ParcelKind(encodeProposal);
 
 /**
@@ -314,10 +315,10 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
     answerAs: optionalMemberId(answerAs),
     takesLarge,
   };
-  let length: ReadRequest["length"];
-  if (message.needsSteps) length = "steps";
-  else if (message.isLong) length = "long";
-  const request: ReadRequest = length === undefined ? baseRequest : { ...baseRequest, length };
+  let expectedDuration: ReadRequest["length"];
+  if (message.needsSteps) expectedDuration = "steps";
+  else if (message.isLong) expectedDuration = "long";
+  const request: ReadRequest = expectedDuration === undefined ? baseRequest : { ...baseRequest, length: expectedDuration };
   if (message.inParts) return { ...request, inParts: true };
   return message.part ? { ...request, part: responsePartRequestFromWire(message.part) } : request;
 }
@@ -383,8 +384,7 @@ export function decodeLeaseRequest(bytes: Uint8Array): LeaseRequest<LeaseQuery> 
 
 function readToWire({ kind, bytes, caller }: RawRead): quorate.internal.v1.RawRead.$Properties {
   const encodedCaller = caller === undefined ? null : callerToWire(caller);
-  // "slice" is the most common kind, so it gets an object literal with a fixed shape instead of a computed
-  // key.
+  // "slice" is the most common kind of read, so it is handled separately. An object literal with fixed keys is faster than one with a computed key.
   if (kind === "slice") return { slice: bytes, caller: encodedCaller };
   return { [kind === "lease-access" ? "leaseAccess" : kind]: bytes, caller: encodedCaller };
 }
@@ -415,13 +415,13 @@ function resultToWire(result: Result): WireResult {
 
 function resultFromWire(message: WireResult): Result {
   if (!message.cost) return outcomeFromWire(message);
-  const keptValues = (message.cost.keptValues ?? []).map(({ key, bytes }) => ({
+  const rewrittenValues = (message.cost.keptValues ?? []).map(({ key, bytes }) => ({
     key: key ?? EMPTY_BYTES,
     bytes: bytes ?? 0,
   }));
   return {
     ...outcomeFromWire(message),
-    cost: { bytes: toSafeCounter(message.cost.bytes ?? 0, "cost"), keptValues },
+    cost: { bytes: toSafeCounter(message.cost.bytes ?? 0, "cost"), keptValues: rewrittenValues },
   };
 }
 

@@ -46,6 +46,7 @@ export interface NodeStatus {
   readonly members: readonly NodeMember[];
   /** The program's version. */
   readonly version: string;
+  /** The member's start count, which rises with each restart. */
   readonly incarnation: number;
   /** Size of the keys and values in all stored rows. The quota limits this size. */
   readonly storedBytes: number;
@@ -53,7 +54,7 @@ export interface NodeStatus {
   readonly quotaBytes: number;
   /** The active alarms. */
   readonly alarms: readonly Alarm[];
-  /** The removed members that an active alarm still names. Missing if there are none. */
+  /** The ids of removed members for which an alarm is still active. Missing if there are none. */
   readonly removedWithAlarm?: readonly bigint[];
   /**
    * True if the member's log has lost entries. Until the entries are replicated again, the member serves no
@@ -69,6 +70,7 @@ export interface NodeStatus {
   readonly clusterVersion: number;
   /** The highest cluster version that this member supports. */
   readonly clusterVersionMax: number;
+  /** The numbers of integrity checks that the member has passed. */
   readonly integrity: IntegrityStatus;
   /**
    * The index of a log entry that the member can't apply, and at which it is therefore blocked. 0 means that
@@ -86,10 +88,7 @@ export interface NodeStatus {
   readonly healing?: string;
   /** The state of the witness, as this member sees it. */
   readonly witness?: string;
-  /**
-   * The addresses of the objects in the witness store that half of the current voters may claim. Missing if
-   * there are none.
-   */
+  /** The witness keys: the addresses of the objects that half of the current voters may claim, to continue without the other half. Missing if there are none. */
   readonly witnessObjects?: readonly string[];
   /**
    * The version of the users and roles that the member has applied: see `authVersionOf`. Missing if the
@@ -105,7 +104,9 @@ export interface NodeStatus {
  * member's own data.
  */
 export interface IntegrityStatus {
+  /** The number of passed checks of the stored state for corruption. */
   readonly stateScrubs: number;
+  /** The number of passed checks of the Raft log for corruption. */
   readonly logScrubs: number;
   /**
    * The number of times that the state hashes of all responding members were compared. Only a leader does

@@ -22,7 +22,7 @@ export class RangeResult {
   }
 }
 
-/** The protobuf field numbers of quorate.internal.v1.Result and of its nested message Partial. */
+/** The protobuf field numbers of `ok` and `partial` in the message `Result`, and of `response` and `next` in the message `Partial`. A partial result covers only the beginning of a range. */
 const OK_FIELD = 1;
 const PARTIAL_FIELD = 3;
 const PARTIAL_RESPONSE_FIELD = 1;
@@ -39,10 +39,10 @@ export function encodeReadResults(
   allocate?: (bytes: number) => Uint8Array,
 ): Uint8Array {
   const elements = results.map(toResultElement);
-  let size = 0;
-  for (const element of elements) size += fieldSize(encodedElementSize(element));
-  const writer = new PartWriter(fieldSize(size), allocate);
-  writer.begin(1, size);
+  let resultsSize = 0;
+  for (const element of elements) resultsSize += fieldSize(encodedElementSize(element));
+  const writer = new PartWriter(fieldSize(resultsSize), allocate);
+  writer.begin(1, resultsSize);
   for (const element of elements) {
     writer.begin(1, encodedElementSize(element));
     writeElement(writer, element);

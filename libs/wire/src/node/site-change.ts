@@ -15,6 +15,7 @@ export interface SiteChangeRequest {
    */
   readonly site: string;
   readonly dryRun: boolean;
+  /** The member whose data a failover must use, as named by an earlier dry run. The failover is refused if it would use another member. */
   readonly source?: string;
 }
 
@@ -24,9 +25,13 @@ export interface SiteChangeRequest {
  */
 export interface SitePlan {
   readonly site: string;
+  /** The names of the running members that become the voters. */
   readonly voters: readonly string[];
+  /** Sentences for the operator: what happens, and what may be lost. */
   readonly notes: readonly string[];
+  /** The id that the cluster has afterwards. A dry run gives the current id. */
   readonly clusterId: bigint;
+  /** The member with whose data a failover continues. */
   readonly source?: string;
 }
 

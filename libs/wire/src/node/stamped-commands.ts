@@ -10,11 +10,15 @@ type Headers = Readonly<Record<string, string>>;
 export interface StampedCommands {
   /** The position of the first command in the batch, from 0. */
   readonly position: number;
+  /** The number of commands. */
   readonly count: number;
+  /** The client's random id. */
   readonly client: number;
+  /** The sequence number of the client's message. */
   readonly sequence: number;
+  /** The highest sequence number of a message that the client has given up on. */
   readonly givenUp: number;
-  /** A counter that the leader keeps within its term. It is part of the epoch in a client's write stamp. */
+  /** How often the leader had discarded its records of all clients, as far as the sender knew. The count is valid within one term, and is part of the epoch in a client's ordering stamp. */
   readonly generation: number;
   /**
    * The `sequence` of a proposal that must arrive before this one, because it contains earlier writes of the
@@ -42,9 +46,9 @@ export function stampedCommandsFromWire(
  * leader's response has no results for them.
  */
 export interface StaleCommands {
-  /** The leader's current generation: see {@link StampedCommands.generation}. */
+  /** How often the leader has discarded its records of all clients in this term. See {@link StampedCommands.generation}. */
   readonly generation: number;
-  /** Indexes into the proposal's `stamps`. */
+  /** Identifies the dropped commands, by indexes into the proposal's `stamps`. */
   readonly stamps: readonly number[];
 }
 
@@ -84,7 +88,11 @@ interface TracedBatch {
   readonly traces?: readonly CommandTrace[] | undefined;
 }
 
-/** @throws {DecodeError} */
+/**
+ * Removes the stale commands from an encoded batch, and adjusts the command positions in the trace contexts.
+ *
+ * @throws {DecodeError}
+ */
 export function withoutCommands(
   { batch, traces }: TracedBatch,
   isStale: (position: number) => boolean,

@@ -8,7 +8,7 @@ export interface StoreCapacity {
   readonly freeBytes: number;
   /** An estimate of the bytes that a compaction of all history would free. */
   readonly historyBytes: number;
-  /** The minimum retention: younger history is not compacted. */
+  /** The minimum retention of history, in milliseconds. Younger history is not compacted. */
   readonly keptMs: number;
   /** The time until enough history has passed the minimum retention for a compaction to run. */
   readonly waitMs: number;
@@ -18,10 +18,7 @@ const USEFUL_COMPACTION_HISTORY_FRACTION_MIN = 0.05;
 
 const RESERVED_SPACE_FRACTION = 0.15;
 
-/**
- * Returns the store space that is reserved for clients that write little. Gateways keep heavy writers out of
- * the whole reserve. The leader protects only the last half of the reserve.
- */
+/** Returns the store space that is reserved for clients that write little. Gateways refuse heavy writers as soon as the free space has shrunk to this reserve. The leader refuses writes only once half of the reserve is used up. */
 export function reservedStoreBytes({
   historyBytes,
   freeBytes,

@@ -5,6 +5,7 @@ import { DecodeError, decodeMessage, quorate } from "@quorate/protocol";
 /** A byte range within an encoded chunk of a snapshot or backup. */
 export interface PartRange {
   readonly offset: number;
+  /** The length of the range. */
   readonly bytes: number;
 }
 
@@ -61,8 +62,8 @@ export function partRangeFromWire(field: quorate.raft.v1.PartRange.$Properties |
  * Returns a header that says how long the sender took to read the response from its disk. Without this
  * header, the receiver would mistake a slow disk for a congested link.
  */
-export function readTimeHeaders(ms: number): Record<string, string> {
-  return { [READ_TIME_HEADER]: String(Math.floor(ms)) };
+export function readTimeHeaders(readTimeMs: number): Record<string, string> {
+  return { [READ_TIME_HEADER]: String(Math.floor(readTimeMs)) };
 }
 
 export function parseReadTimeMs(headers: Readonly<Record<string, string>> | undefined): number {

@@ -72,11 +72,9 @@ export interface PeerEnvelope {
    * decoded.
    */
   readonly unreadable?: boolean | undefined;
+  /** A message about corrupt data, which travels along with the Raft messages. */
   readonly integrity?: IntegrityMessage | undefined;
-  /**
-   * Set if the sender has dropped an envelope from the receiver, because the sender knows the receiver by a
-   * different start. The value identifies the start that the sender knows.
-   */
+  /** Set if the sender has dropped an envelope from the receiver. That happens if the envelope's `incarnation` and `bootNonce` don't fit those that the sender has on record for the receiver. This field holds the values on record. */
   readonly knownStart?: Pick<PeerEnvelope, "incarnation" | "bootNonce"> | undefined;
 }
 
@@ -130,23 +128,23 @@ function writePeerEnvelope(envelope: PeerEnvelope): RecycledWriter {
  * @throws {DecodeError} `bytes` is malformed or contains a message of an unknown kind.
  */
 export function decodePeerEnvelope(bytes: Uint8Array): PeerEnvelope {
-  const wire = decodeMessage("PeerEnvelope", quorate.raft.v1.PeerEnvelope, bytes);
-  const isReadable = wire.version === PEER_FORMAT;
+  const wireEnvelope = decodeMessage("PeerEnvelope", quorate.raft.v1.PeerEnvelope, bytes);
+  const isReadable = wireEnvelope.version === PEER_FORMAT;
   return {
-    clusterId: unsignedId(wire.clusterId),
-    from: unsignedId(wire.from) as MemberId,
-    to: unsignedId(wire.to) as MemberId,
-    incarnation: wire.incarnation,
-    bootNonce: wire.bootNonce,
-    messages: isReadable ? wire.messages.map(decodePeerMessage) : [],
-    receiverRemoved: wire.receiverRemoved || undefined,
-    clusterVersion: wire.clusterVersion || undefined,
-    clusterVersionMax: wire.clusterVersionMax || undefined,
+    clusterId: unsignedId(wireEnvelope.clusterId),
+    from: unsignedId(wireEnvelope.from) as MemberId,
+    to: unsignedId(wireEnvelope.to) as MemberId,
+    incarnation: wireEnvelope.incarnation,
+    bootNonce: wireEnvelope.bootNonce,
+    messages: isReadable ? wireEnvelope.messages.map(decodePeerMessage) : [],
+    receiverRemoved: wireEnvelope.receiverRemoved || undefined,
+    clusterVersion: wireEnvelope.clusterVersion || undefined,
+    clusterVersionMax: wireEnvelope.clusterVersionMax || undefined,
     unreadable: !isReadable || undefined,
-    integrity: decodeIntegrityMessage(wire),
-    mark: wire.mark || undefined,
-    knownStart: wire.knownStart
-      ? { incarnation: wire.knownStart.incarnation ?? 0, bootNonce: wire.knownStart.bootNonce ?? 0 }
+    integrity: decodeIntegrityMessage(wireEnvelope),
+    mark: wireEnvelope.mark || undefined,
+    knownStart: wireEnvelope.knownStart
+      ? { incarnation: wireEnvelope.knownStart.incarnation ?? 0, bootNonce: wireEnvelope.knownStart.bootNonce ?? 0 }
       : undefined,
   };
 }

@@ -6,6 +6,7 @@ const wire = quorate.raft.v1;
 
 export interface SnapshotChunkRequest {
   readonly clusterId: bigint;
+  /** The id of the snapshot transfer. */
   readonly transfer: number;
   /** The number of the chunk, from 0. */
   readonly sequence: number;
@@ -30,6 +31,7 @@ export interface SnapshotSummary {
   readonly rows: number;
   /** The total size of keys and values. */
   readonly bytes: number;
+  /** The index of the last log entry that the snapshot includes. */
   readonly index: number;
   readonly term: number;
   readonly revision: number;
@@ -37,9 +39,11 @@ export interface SnapshotSummary {
 }
 
 export interface SnapshotChunk {
+  /** The id of the snapshot transfer. */
   readonly transfer: number;
+  /** The number of the chunk, from 0. */
   readonly sequence: number;
-  /** The encoded rows, from which the hash `chain` is computed. */
+  /** The encoded rows of this chunk. */
   readonly rows: Uint8Array;
   /** The chained hash: SHA-256 over the previous chunk's `chain` and this chunk's `rows`. */
   readonly chain: Uint8Array;
@@ -95,8 +99,8 @@ export function encodeSnapshotChunk(chunk: SnapshotChunk): Uint8Array {
 }
 
 /** The response to a request for a transfer that isn't open any more. */
-export function encodeSnapshotGone(transfer: number, sequence: number): Uint8Array {
-  return wire.SnapshotChunk.encode({ transfer, sequence }).finish();
+export function encodeSnapshotGone(transferId: number, sequence: number): Uint8Array {
+  return wire.SnapshotChunk.encode({ transfer: transferId, sequence }).finish();
 }
 
 /**
@@ -147,6 +151,7 @@ export function chainChunk(previousHash: Uint8Array, rows: Uint8Array): Uint8Arr
 export type BackupRequest =
   | {
       readonly kind: "read";
+      /** The id of the transfer. */
       readonly transfer: number;
       readonly sequence: number;
       /**
@@ -170,12 +175,12 @@ export type BackupRequest =
  * transfers. For a later chunk, it means that the transfer was closed.
  */
 export function encodeBackupRequest(request: BackupRequest): Uint8Array {
-  const { transfer } = request;
+  const { transfer: transferId } = request;
   if (request.kind === "close")
-    return quorate.internal.v1.BackupRequest.encode({ transfer, close: true }).finish();
+    return quorate.internal.v1.BackupRequest.encode({ transfer: transferId, close: true }).finish();
   const { sequence, since, sinceIndex = null, part = null } = request;
   return quorate.internal.v1.BackupRequest.encode({
-    transfer,
+    transfer: transferId,
     sequence,
     sinceRevision: since,
     sinceIndex,
@@ -186,12 +191,12 @@ export function encodeBackupRequest(request: BackupRequest): Uint8Array {
 /** @throws {DecodeError} */
 export function decodeBackupRequest(bytes: Uint8Array): BackupRequest {
   const message = decodeMessage("BackupRequest", quorate.internal.v1.BackupRequest, bytes);
-  const transfer = toSafeCounter(message.transfer, "transfer");
-  if (message.close) return { kind: "close", transfer };
+  const transferId = toSafeCounter(message.transfer, "transfer");
+  if (message.close) return { kind: "close", transfer: transferId };
   const sinceRevision = toSafeCounter(message.sinceRevision, "since_revision");
   const sinceIndex = toSafeCounter(message.sinceIndex, "since_index");
   const readFields = {
-    transfer,
+    transfer: transferId,
     sequence: message.sequence,
     since: sinceRevision,
     ...(sinceIndex > 0 && { sinceIndex }),

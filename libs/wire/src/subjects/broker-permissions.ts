@@ -59,6 +59,7 @@ interface SubjectContext {
   readonly api: string;
   /** The user's own member id, or `*` for any member. */
   readonly self: string;
+  /** The subject token that identifies the user's inboxes, or `undefined` for an anonymous user. */
   readonly user: string | undefined;
   /** The event subjects that an application may subscribe to. */
   readonly events: readonly string[];
@@ -77,8 +78,9 @@ interface PermissionGrant {
  */
 const IMPORTED_REPLY_SUBJECTS = "_R_.>";
 
-const NODE_CLIENT_ROLES = ["gateway", "fanout"] as const;
-/** The roles that use the public API. {@link API_GROUPS} says which methods each role may call. */
+/** The roles of the services that send requests to raft nodes on behalf of clients. */
+const GATEWAY_AND_FANOUT_ROLES = ["gateway", "fanout"] as const;
+/** The roles that use the public API. {@link API_ACCESS_BY_SERVICE} says which methods each role may call. */
 const APPLICATION_ROLES = ["client", "admin"] as const;
 
 /**
@@ -89,14 +91,15 @@ const SENDER_ROLES_BY_NODE_OPERATION: Readonly<Record<NodeOperation, readonly Br
   propose: ["gateway"],
   read: ["gateway"],
   lease: ["gateway"],
-  /** The readiness check of a follower asks the leader for its commit index. */
+  /** Nodes may send this request, because a follower's readiness check asks the leader for its commit index. */
   status: ["gateway", "node", "admin", "backup"],
-  /** Nodes compare their hashes. A backup records the hash of the member that it reads. */
+  /** Nodes use this operation to compare their hashes. A backup agent uses it to record the hash of the member that it backs up. */
   maintenance: ["gateway", "node", "backup"],
   /** Nodes ask the leader to record their names and URLs. */
   membership: ["gateway", "node"],
   feed: ["fanout"],
   history: ["fanout"],
+  /** The election of the one fan-out that publishes change events. */
   seat: ["fanout"],
   /** Gateways use the backup operation to produce etcd snapshots. */
   backup: ["gateway", "backup"],
@@ -107,7 +110,7 @@ const SENDER_ROLES_BY_NODE_OPERATION: Readonly<Record<NodeOperation, readonly Br
  * the service. Operators (`admin`) may call every method. Clients may call all methods of some services. In
  * other services, they may call only the methods that `OPERATIONS` marks as `isForClients`.
  */
-const API_GROUPS: Readonly<
+const API_ACCESS_BY_SERVICE: Readonly<
   Record<ApiService, { readonly client: readonly string[]; readonly servedBy: ServingRole }>
 > = {
   kv: { client: ["*"], servedBy: "gateway" },
@@ -123,8 +126,8 @@ const API_GROUPS: Readonly<
 
 function methodsForClients(service: ApiService): string[] {
   return operationNames().flatMap((name) => {
-    const [group, method = ""] = natsSubjectOf(name)?.split(".") ?? [];
-    return group === service && OPERATIONS[name].isForClients ? [method] : [];
+    const [serviceOfOperation, method = ""] = natsSubjectOf(name)?.split(".") ?? [];
+    return serviceOfOperation === service && OPERATIONS[name].isForClients ? [method] : [];
   });
 }
 
@@ -135,7 +138,7 @@ type ServingRole = keyof typeof SERVICE_QUEUE;
  * A new subject needs a row here, or this table fails to compile. Unit tests compare the rows with the actual
  * subjects.
  */
-const GRANTS: {
+const GRANTS_BY_SUBJECT: {
   readonly [Method in keyof Subjects]: (context: SubjectContext) => readonly PermissionGrant[];
 } = {
   raft: ({ internal, self }) => [publish(["node"], `${internal}.raft.${self}.*`)],
@@ -154,8 +157,8 @@ const GRANTS: {
   // broker can't tell the two apart, so any role that may ask could also announce a wrong leader. A wrong
   // announcement costs a retry, but can't cause a wrong write.
   leader: ({ internal }) => [
-    publish(["node", ...NODE_CLIENT_ROLES, "backup"], `${internal}.leader`),
-    subscribe(["node", ...NODE_CLIENT_ROLES, "backup"], `${internal}.leader`),
+    publish(["node", ...GATEWAY_AND_FANOUT_ROLES, "backup"], `${internal}.leader`),
+    subscribe(["node", ...GATEWAY_AND_FANOUT_ROLES, "backup"], `${internal}.leader`),
   ],
   node: ({ internal, self }) =>
     entriesOf(SENDER_ROLES_BY_NODE_OPERATION).flatMap(([operation, senderRoles]) => [
@@ -187,7 +190,7 @@ const GRANTS: {
     subscribe(["fanout"], `${api}.watch.stream.*`),
   ],
   api: ({ api }) =>
-    entriesOf(API_GROUPS).flatMap(([service, { client, servedBy: servingRole }]) => [
+    entriesOf(API_ACCESS_BY_SERVICE).flatMap(([service, { client, servedBy: servingRole }]) => [
       ...client.map((method) => publish(["client"], `${api}.${service}.${method}`)),
       publish(["admin"], `${api}.${service}.${servingRole === "fanout" ? "create" : "*"}`),
       subscribe([servingRole], `${api}.${service}.${servingRole === "fanout" ? "create" : "*"}`, {
@@ -201,8 +204,8 @@ const GRANTS: {
     subscribe(["backup"], `${internal}.agent.roll`),
   ],
   tokenUses: ({ internal }) => [
-    publish(NODE_CLIENT_ROLES, `${internal}.tokens`),
-    subscribe(NODE_CLIENT_ROLES, `${internal}.tokens`),
+    publish(GATEWAY_AND_FANOUT_ROLES, `${internal}.tokens`),
+    subscribe(GATEWAY_AND_FANOUT_ROLES, `${internal}.tokens`),
   ],
   backupEvent: ({ api }) => [
     publish(["backup"], `${api}.backup.event.*`),
@@ -221,30 +224,29 @@ const GRANTS: {
     subscribe(["node"], `${internal}.ext.peer.*.${self}.*`),
   ],
   nodeExtension: ({ internal, self }) => [
-    publish(["node", ...NODE_CLIENT_ROLES, "backup"], `${internal}.ext.node.*.*`),
+    publish(["node", ...GATEWAY_AND_FANOUT_ROLES, "backup"], `${internal}.ext.node.*.*`),
     subscribe(["node"], `${internal}.ext.node.${self}.*`),
   ],
   serviceExtension: ({ internal }) => [
-    publish(["node", ...NODE_CLIENT_ROLES], `${internal}.ext.all.*`),
-    subscribe(["node", ...NODE_CLIENT_ROLES], `${internal}.ext.all.*`),
+    publish(["node", ...GATEWAY_AND_FANOUT_ROLES], `${internal}.ext.all.*`),
+    subscribe(["node", ...GATEWAY_AND_FANOUT_ROLES], `${internal}.ext.all.*`),
   ],
-  // The second-to-last token of an inbox subject gives the kind of message: `r` for responses, `i` for event
-  // feeds, and `s` for the parts of a large request that was accepted.
+  // The second-to-last token of an inbox subject tells what the inbox receives. `r` is for responses, and `i` is for event feeds. `s` is for the remaining parts of a large request, which are sent after the receiver has accepted the request.
   inbox: ({ api, user }) => [
     subscribe(
-      [...NODE_CLIENT_ROLES, ...APPLICATION_ROLES, "backup"],
+      [...GATEWAY_AND_FANOUT_ROLES, ...APPLICATION_ROLES, "backup"],
       `${user === undefined ? ANONYMOUS_INBOX : `${api}.inbox.${user}`}.>`,
       "any",
     ),
-    publish(["node", ...NODE_CLIENT_ROLES, "backup"], `${api}.inbox.>`),
-    publish([...NODE_CLIENT_ROLES, "backup"], `${ANONYMOUS_INBOX}.>`),
-    publish([...NODE_CLIENT_ROLES, "backup"], IMPORTED_REPLY_SUBJECTS),
+    publish(["node", ...GATEWAY_AND_FANOUT_ROLES, "backup"], `${api}.inbox.>`),
+    publish([...GATEWAY_AND_FANOUT_ROLES, "backup"], `${ANONYMOUS_INBOX}.>`),
+    publish([...GATEWAY_AND_FANOUT_ROLES, "backup"], IMPORTED_REPLY_SUBJECTS),
     publish(APPLICATION_ROLES, `${api}.inbox.*.*.s.*`),
   ],
   nodeInbox: ({ internal, user }) => [
     ...(user === undefined ? [] : [subscribe(["node"], `${internal}.inbox.${user}.>`)]),
     publish(["node"], `${internal}.inbox.>`),
-    publish([...NODE_CLIENT_ROLES, "admin", "backup"], `${internal}.inbox.*.*.s.*`),
+    publish([...GATEWAY_AND_FANOUT_ROLES, "admin", "backup"], `${internal}.inbox.*.*.s.*`),
   ],
 };
 
@@ -273,7 +275,7 @@ export function brokerPermissions(cluster: ClusterName, brokerUser: BrokerUser):
     ],
   };
   const userGrants = [
-    ...Object.values(GRANTS).flatMap((grants) => grants(context)),
+    ...Object.values(GRANTS_BY_SUBJECT).flatMap((grants) => grants(context)),
     ...SERVICE_DISCOVERY_GRANTS,
   ].filter(({ roles }) => roles.some((role) => brokerUser.roles.includes(role)));
   const publishSubjects = userGrants.flatMap(({ subject, queue }) => (queue === undefined ? [subject] : []));
@@ -291,7 +293,9 @@ export function brokerPermissions(cluster: ClusterName, brokerUser: BrokerUser):
 /** Settings for the broker connection of this user, in addition to the broker's address. */
 export interface BrokerUserOptions {
   readonly inboxPrefix: string;
+  /** Returns whether a request that arrived on `subject` may be answered on the subject `reply`. */
   readonly acceptsReply: (reply: string, subject: string) => boolean;
+  /** The broker permissions that the process needs. `probes` are harmless subjects to which it publishes in order to test them. */
   readonly needs: {
     readonly publish: readonly string[];
     readonly subscribe: readonly string[];
@@ -299,11 +303,7 @@ export interface BrokerUserOptions {
   };
 }
 
-/**
- * Matches the subjects whose names clients control: their inboxes, and event subjects, which contain keys. If
- * the broker denies a publish to such a subject, the process must not exit. Permission probes still check the
- * inboxes.
- */
+/** Matches the subjects whose names clients control: their inboxes, and event subjects, which contain keys. These subjects don't count as required permissions, so the process doesn't exit if the broker denies a publish to one of them. The permissions for inboxes are still tested by probe messages. */
 const CLIENT_CHOSEN_SUBJECT_PATTERN = new RegExp(
   `^(?:${ANONYMOUS_INBOX}|_R_|(?:q|quorate)\\.[^.]+\\.(?:inbox|event))\\.`,
 );

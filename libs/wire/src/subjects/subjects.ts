@@ -11,6 +11,7 @@ export type NodeOperation =
   | "membership"
   | "feed"
   | "history"
+  /** The election of the one fan-out that publishes change events. */
   | "seat"
   | "backup";
 
@@ -98,19 +99,19 @@ export class Subjects extends PublicSubjects {
   }
 
   /**
-   * Returns the subject on which gateways send control messages to the fan-out `source`, about the watch
+   * Returns the subject on which gateways send control messages to the fan-out `fanoutId`, about the watch
    * streams that it serves.
    */
-  watchControl(source: bigint): string {
-    return `${this.#internalPrefix}.watch.stream.${hexId(source)}`;
+  watchControl(fanoutId: bigint): string {
+    return `${this.#internalPrefix}.watch.stream.${hexId(fanoutId)}`;
   }
 
   /**
-   * Returns the subject on which a gateway opens a watch stream at one specific fan-out, `source`. The
+   * Returns the subject on which a gateway opens a watch stream at one specific fan-out, `fanoutId`. The
    * permissions for {@link Subjects.watchControl} also cover this subject.
    */
-  watchOpenAt(source: bigint): string {
-    return `${this.#internalPrefix}.watch.stream.open-${hexId(source)}`;
+  watchOpenAt(fanoutId: bigint): string {
+    return `${this.#internalPrefix}.watch.stream.open-${hexId(fanoutId)}`;
   }
 
   /**
@@ -180,8 +181,8 @@ const SERVICE_INBOX_PATTERN = new RegExp(`^(?:q|quorate)\\.[^.]+\\.inbox\\.[^.]+
  * to the subject.
  */
 export function senderOf(subject: string): bigint | undefined {
-  const [prefix, , group, from, to, ...extraTokens] = subject.split(".");
-  if (prefix !== "q" || (group !== "raft" && group !== "snap") || to === undefined || extraTokens.length > 0)
+  const [prefix, , category, from, to, ...extraTokens] = subject.split(".");
+  if (prefix !== "q" || (category !== "raft" && category !== "snap") || to === undefined || extraTokens.length > 0)
     return undefined;
   return from !== undefined && /^[0-9a-f]{1,16}$/.test(from) ? parseHexId(from) : undefined;
 }
@@ -191,8 +192,8 @@ export function senderOf(subject: string): bigint | undefined {
  * subject.
  */
 export function respondingMember(subject: string): bigint | undefined {
-  const [prefix, , group, member, operation, ...extraTokens] = subject.split(".");
-  if (prefix !== "q" || group !== "node" || operation === undefined || extraTokens.length > 0)
+  const [prefix, , category, member, operation, ...extraTokens] = subject.split(".");
+  if (prefix !== "q" || category !== "node" || operation === undefined || extraTokens.length > 0)
     return undefined;
   return member !== undefined && /^[0-9a-f]{1,16}$/.test(member) ? parseHexId(member) : undefined;
 }
@@ -207,6 +208,6 @@ export function hasOneReceiver(subject: string): boolean {
  * subject's only subscriber.
  */
 export function isWatchStream(subject: string): boolean {
-  const [prefix, , group, kind] = subject.split(".");
-  return prefix === "q" && group === "watch" && (kind === "to" || kind === "stream");
+  const [prefix, , category, watchSubjectKind] = subject.split(".");
+  return prefix === "q" && category === "watch" && (watchSubjectKind === "to" || watchSubjectKind === "stream");
 }

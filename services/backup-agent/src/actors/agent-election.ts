@@ -52,7 +52,7 @@ export class AgentElection {
   /** Time of the last connect to the broker. */
   #connectedAt: number;
   readonly #subscriptions: Subscription[] = [];
-  #timer: Timer | undefined;
+  #announceTimer: Timer | undefined;
 
   constructor(
     private readonly options: AgentElectionOptions,
@@ -74,7 +74,7 @@ export class AgentElection {
 
   stop(): void {
     for (const subscription of this.#subscriptions) subscription.unsubscribe();
-    this.#timer?.cancel();
+    this.#announceTimer?.cancel();
   }
 
   /**
@@ -103,7 +103,7 @@ export class AgentElection {
   #announce(): void {
     const { transport, subjects, clock } = this.dependencies;
     transport.publish(subjects.agents, utf8(JSON.stringify(this.options.self)));
-    this.#timer = clock.setTimer(this.options.intervalMs, () => this.#announce());
+    this.#announceTimer = clock.setTimer(this.options.intervalMs, () => this.#announce());
   }
 
   #receive(payload: Uint8Array): void {

@@ -17,6 +17,7 @@ import type { WallClock } from "../wall-clock";
 export interface BackupEvidenceDependencies {
   readonly catalog: BackupCatalog;
   readonly clock: Clock;
+  /** The wall clock (system time), which may jump. */
   readonly wall: WallClock;
   /**
    * Returns why there is no recent listing of the backup target, or `undefined` if there is such a listing.
@@ -33,26 +34,17 @@ type BackupPosition = Pick<BackupRecord, "revision" | "appliedIndex">;
  * that the agent can't see.
  */
 const LEADER_UNSEEN_MS = 10_000;
-/**
- * The maximum number of recorded revision observations: five hours at one per second. Beyond this number,
- * every second observation is dropped.
- */
+/** The maximum number of recorded observations of the cluster's revision. This is five hours at one observation per second. Above the limit, the list is thinned out by half. */
 const OBSERVATIONS_MAX = 18_000;
 
 /** Tracks the evidence that the cluster is backed up. All times are monotonic. */
 export class BackupEvidence {
   #trackingStartedAt: number;
-  #lastResponseAt = -Infinity;
+  #lastMemberResponseAt = -Infinity;
   #leaderSeenAt = -Infinity;
-  /**
-   * The revisions that up-to-date surveys of the cluster have shown, oldest first. At most one of these
-   * revisions is already in a backup.
-   */
+  /** The cluster's revision over time, oldest first. Only surveys (queries of all members' status) that were up to date are recorded. Of the revisions that are already in a backup, only the newest is kept. */
   #observations: { readonly at: number; readonly revision: number }[] = [];
-  /**
-   * The backup history (the backups of one cluster in the target) to which the observations belong. `reached`
-   * is the furthest position to which that history was ever restorable.
-   */
+  /** The backup history (the backups of one cluster in the target) to which the observations belong. `reached` is the newest revision and log index that could ever be restored from that history. */
   #history: { readonly id: string | undefined; reached: BackupPosition | undefined } | undefined;
   #clusterMatchesBackupHistory = false;
   #lastViewHadLeader = false;
@@ -66,17 +58,14 @@ export class BackupEvidence {
    */
   reset(): void {
     this.#trackingStartedAt = this.dependencies.clock.now();
-    this.#lastResponseAt = -Infinity;
+    this.#lastMemberResponseAt = -Infinity;
     this.#leaderSeenAt = -Infinity;
     this.#observations = [];
     this.#history = undefined;
     this.#clusterMatchesBackupHistory = false;
   }
 
-  /**
-   * True if the cluster, as last seen with a leader, may not be the cluster whose backups the catalog
-   * follows.
-   */
+  /** True if the running cluster may be a different cluster than the one whose backups the catalog lists as its own. Judged by the last survey that saw a leader. */
   get isHistoryMismatch(): boolean {
     return this.#leaderSeenAt > -Infinity && !this.#clusterMatchesBackupHistory;
   }
@@ -87,7 +76,7 @@ export class BackupEvidence {
    */
   get hadBackups(): boolean {
     return (
-      this.#syncHistory().reached !== undefined ||
+      this.#currentHistoryState().reached !== undefined ||
       (this.dependencies.catalog.ownHistory?.ownBackups.length ?? 0) > 0
     );
   }
@@ -101,11 +90,11 @@ export class BackupEvidence {
     const { catalog, clock, listingFault } = this.dependencies;
     const { runningCluster, newestRestorable } = catalog;
     const observedAt = clock.now();
-    this.#lastResponseAt = observedAt;
+    this.#lastMemberResponseAt = observedAt;
     this.#lastViewHadLeader = view.hasLeader;
     if (!view.hasLeader || !view.isCurrent) return;
     this.#leaderSeenAt = observedAt;
-    const history = this.#syncHistory();
+    const history = this.#currentHistoryState();
     if (newestRestorable && !isBefore(newestRestorable, history.reached)) history.reached = newestRestorable;
     this.#clusterMatchesBackupHistory =
       runningCluster !== undefined &&
@@ -113,7 +102,7 @@ export class BackupEvidence {
       !isBefore(view, lastBackup);
     if (!this.#clusterMatchesBackupHistory || listingFault() !== undefined) return;
     this.#observations.push({ at: observedAt, revision: view.revision });
-    this.#observations.splice(0, Math.max(0, this.#lastSavedIndex()));
+    this.#observations.splice(0, Math.max(0, this.#lastBackedUpObservationIndex()));
     if (this.#observations.length > OBSERVATIONS_MAX)
       this.#observations = this.#observations.filter((_, index) => index % 2 === 0);
   }
@@ -121,9 +110,9 @@ export class BackupEvidence {
   /** Why the cluster doesn't count as backed up, or `undefined` if it does. */
   get unconfirmedReason(): UnconfirmedReason | undefined {
     const { clock, listingFault, targetFault } = this.dependencies;
-    const recentSince = clock.now() - LEADER_UNSEEN_MS;
-    if (this.#lastResponseAt <= recentSince) return { reason: "no-member", text: "no member answers" };
-    if (this.#leaderSeenAt <= recentSince) {
+    const oldestAcceptableTime = clock.now() - LEADER_UNSEEN_MS;
+    if (this.#lastMemberResponseAt <= oldestAcceptableTime) return { reason: "no-member", text: "no member answers" };
+    if (this.#leaderSeenAt <= oldestAcceptableTime) {
       const text = this.#lastViewHadLeader
         ? "the members that answer lag, or are no quorum"
         : "no member that answers has a leader";
@@ -134,10 +123,10 @@ export class BackupEvidence {
     const unknownLagReason = this.isLagUnknown
       ? "the last backup is from a member that was cut off, and lacks writes"
       : undefined;
-    const text = this.#clusterMatchesBackupHistory
+    const chainProblem = this.#clusterMatchesBackupHistory
       ? (this.chainFault ?? unknownLagReason)
       : "the cluster is not yet known to continue its backups";
-    return text === undefined ? undefined : { reason: "chain", text };
+    return chainProblem === undefined ? undefined : { reason: "chain", text: chainProblem };
   }
 
   /**
@@ -147,7 +136,7 @@ export class BackupEvidence {
   get isLagUnknown(): boolean {
     const { newestRestorable } = this.dependencies.catalog;
     return (
-      newestRestorable?.isLeaderless === true && this.#lastSavedIndex() < 0 && this.#observations.length > 0
+      newestRestorable?.isLeaderless === true && this.#lastBackedUpObservationIndex() < 0 && this.#observations.length > 0
     );
   }
 
@@ -157,14 +146,14 @@ export class BackupEvidence {
    */
   get chainFault(): string | undefined {
     const { ownHistory, newestRestorable, problems } = this.dependencies.catalog;
-    const backedUpPositions = [ownHistory?.ownBackups.at(-1), this.#syncHistory().reached];
+    const backedUpPositions = [ownHistory?.ownBackups.at(-1), this.#currentHistoryState().reached];
     if (newestRestorable && !backedUpPositions.some((position) => isBefore(newestRestorable, position)))
       return undefined;
     const problem = problems.findLast(
       ({ manifest }) => manifest !== undefined && ownHistory?.ownBackups.includes(manifest),
     );
     if (problem !== undefined) return problem.error.message;
-    return newestRestorable === undefined && this.#syncHistory().reached === undefined
+    return newestRestorable === undefined && this.#currentHistoryState().reached === undefined
       ? "there is no complete backup of this cluster yet"
       : "a backup that the newest state needs is missing from the target, or can't be read";
   }
@@ -180,30 +169,30 @@ export class BackupEvidence {
       return undefined;
     if (this.unconfirmedReason === undefined && this.#isLatestObservationBackedUp) return 0;
     const lastBackupAgeMs = wall.wallNow() - (catalog.newestRestorable?.createdAt ?? Infinity);
-    const lastSavedObservationAt = this.#observations[this.#lastSavedIndex()]?.at;
+    const lastBackedUpObservationAt = this.#observations[this.#lastBackedUpObservationIndex()]?.at;
     const firstObservationAt = this.#observations[0]?.at ?? this.#trackingStartedAt;
     return Math.max(
       1,
       Math.round(
-        lastSavedObservationAt === undefined
+        lastBackedUpObservationAt === undefined
           ? Math.max(lastBackupAgeMs, now - firstObservationAt)
-          : now - lastSavedObservationAt,
+          : now - lastBackedUpObservationAt,
       ),
     );
   }
 
   get #isLatestObservationBackedUp(): boolean {
-    const lastSavedIndex = this.#lastSavedIndex();
-    return lastSavedIndex >= 0 && lastSavedIndex === this.#observations.length - 1;
+    const backedUpObservationIndex = this.#lastBackedUpObservationIndex();
+    return backedUpObservationIndex >= 0 && backedUpObservationIndex === this.#observations.length - 1;
   }
 
   /**
    * Returns the index of the last observation whose revision is contained in a restorable backup, or -1 if
    * there is none.
    */
-  #lastSavedIndex(): number {
+  #lastBackedUpObservationIndex(): number {
     const restorableRevision = this.dependencies.catalog.newestRestorable?.revision ?? 0;
-    this.#syncHistory();
+    this.#currentHistoryState();
     return this.#observations.findLastIndex(({ revision }) => revision <= restorableRevision);
   }
 
@@ -212,7 +201,7 @@ export class BackupEvidence {
    * state is reset when the catalog switches to another history, because the revisions of different histories
    * are not comparable.
    */
-  #syncHistory(): { reached: BackupPosition | undefined } {
+  #currentHistoryState(): { reached: BackupPosition | undefined } {
     const id = this.dependencies.catalog.ownHistory?.id;
     if (this.#history !== undefined && this.#history.id === id) return this.#history;
     this.#observations = [];

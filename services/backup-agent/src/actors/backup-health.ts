@@ -7,10 +7,12 @@ export type BackupEventName = "started" | "finished" | "failed" | "late" | "veri
 
 export interface BackupHealthDependencies {
   readonly clock: Clock;
+  /** The wall clock (system time), which may jump. */
   readonly wall: WallClock;
   readonly logger: Logger;
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
+  /** Publishes a backup event to the subscribers on NATS. */
   readonly publish: (event: BackupEventName, details: Readonly<Record<string, unknown>>) => void;
   /** Reports a failure to the cluster's timeline. */
   readonly failed: (text: string) => void;
@@ -28,6 +30,7 @@ export const FAILURE_REPORT_INTERVAL_MS = 60_000;
 export class BackupHealth {
   /** Time of the last backup, in milliseconds since 1970. */
   successAt: number | undefined;
+  /** The time and the reason of the last failure. */
   failure: { readonly at: number; readonly reason: string } | undefined;
   /** Why the backup store can't be used. Cleared once the store works again. */
   targetFault: string | undefined;
@@ -38,7 +41,7 @@ export class BackupHealth {
    * monotonic.
    */
   #stalledStoreRequest: { readonly since: number; reportAt: number; readonly reason: string } | undefined;
-  /** Monotonic time of the last backup, or of the moment at which this agent became active. */
+  /** The monotonic time from which the age of the backups is measured: that of the last backup, or of the moment at which this agent became active. */
   #latenessMeasuredFrom: number;
   /**
    * The monotonic time of the newest backup that was already in the store when this agent started. Lateness
@@ -115,14 +118,14 @@ export class BackupHealth {
     this.#existingBackupAt = clock.now() - Math.max(0, wall.wallNow() - createdAt);
   }
 
-  /** Records that the backups have everything that the cluster had `agoMs` milliseconds ago. */
-  recordSuccess(agoMs: number): void {
+  /** Records a successful backup, which contains everything that the cluster had `stateAgeMs` milliseconds ago. */
+  recordSuccess(stateAgeMs: number): void {
     const { clock, wall } = this.dependencies;
     // The segments of a continuous backup are still written while a full backup runs, so a later success may
     // already be recorded.
-    if (clock.now() - agoMs >= this.#latenessMeasuredFrom || this.successAt === undefined)
-      this.successAt = wall.wallNow() - Math.round(agoMs);
-    this.#latenessMeasuredFrom = Math.max(this.#latenessMeasuredFrom, clock.now() - agoMs);
+    if (clock.now() - stateAgeMs >= this.#latenessMeasuredFrom || this.successAt === undefined)
+      this.successAt = wall.wallNow() - Math.round(stateAgeMs);
+    this.#latenessMeasuredFrom = Math.max(this.#latenessMeasuredFrom, clock.now() - stateAgeMs);
     this.#existingBackupAt = Infinity;
     this.#isLateReported = false;
   }

@@ -18,11 +18,13 @@ export interface BackupRetentionDependencies {
   readonly monitor: TargetMonitor;
   readonly clock: Clock;
   readonly wall: WallClock;
+  /** The wall clock (system time), which may jump. */
   readonly logger: Logger;
   readonly tracer: Tracer;
   readonly metrics: () => AgentMetrics;
 }
 
+/** The minimum time between two cleanups of the data that unfinished backups have left behind. */
 const SWEEP_INTERVAL_MS = 60 * 60 * 1000;
 
 /**
@@ -30,7 +32,7 @@ const SWEEP_INTERVAL_MS = 60 * 60 * 1000;
  * backups. If a removal fails, the only cost is storage space.
  */
 export class BackupRetention {
-  #sweptAt = -Infinity;
+  #lastLeftoverCleanupAt = -Infinity;
 
   constructor(
     private readonly policy: RetentionPolicy,
@@ -47,6 +49,7 @@ export class BackupRetention {
     return runningCluster && ownHistory ? planExpiry(catalog, ownHistory, this.policy, wall.wallNow()) : [];
   }
 
+  /** Removes the expired backups, and then the leftover data of unfinished backups. */
   async remove(onProgress: () => void, trace?: TraceContext): Promise<void> {
     const { catalog, monitor, logger, tracer, metrics } = this.dependencies;
     try {
@@ -73,11 +76,11 @@ export class BackupRetention {
    */
   async sweep(): Promise<void> {
     const { repository, clock, wall, logger } = this.dependencies;
-    if (clock.now() - this.#sweptAt < SWEEP_INTERVAL_MS) return;
-    this.#sweptAt = clock.now();
+    if (clock.now() - this.#lastLeftoverCleanupAt < SWEEP_INTERVAL_MS) return;
+    this.#lastLeftoverCleanupAt = clock.now();
     try {
-      const sweptCount = await repository.sweep(wall.wallNow());
-      if (sweptCount > 0) logger.info("deleted data of unfinished backups", { count: sweptCount });
+      const deletedLeftoverCount = await repository.sweep(wall.wallNow());
+      if (deletedLeftoverCount > 0) logger.info("deleted data of unfinished backups", { count: deletedLeftoverCount });
     } catch (error) {
       logger.warn("data of unfinished backups could not be deleted", { reason: messageOf(error) });
     }

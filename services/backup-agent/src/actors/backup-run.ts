@@ -31,12 +31,7 @@ import { hasOutgrownBase, KEPT_IN_PLACE_REASON, lastRankChangeTime } from "./str
 import type { TargetGuard } from "./target-guard";
 
 export interface BackupRunOptions extends EncryptionChoice {
-  /**
-   * Set if the agent has previously backed up another cluster, and the current cluster doesn't descend from
-   * it. Such a cluster arises when a member starts on an empty disk, and a restore would then choose the new
-   * cluster's backup. So the current cluster is not backed up while its revision is lower than that of every
-   * backup of the other cluster.
-   */
+  /** Set if the agent has previously backed up another cluster, and the current cluster was not restored or recovered from that one. This happens when a member starts on an empty disk. A backup of the new, nearly empty cluster would be harmful, because a restore would choose it. So the current cluster is not backed up while its revision is lower than that of every backup of the other cluster. */
   readonly isUnrelated?: boolean | undefined;
 }
 
@@ -44,14 +39,17 @@ export interface BackupRunDependencies {
   readonly repository: BackupRepository;
   /** Lists the backups of `repository`. */
   readonly catalog: BackupCatalog;
+  /** Reads the cluster's state from its members. */
   readonly source: MemberSource;
+  /** Finds out which of the target's backups the running cluster continues. */
   readonly tracker: HistoryTracker;
+  /** Refuses a backup target whose earlier backups have vanished. */
   readonly guard: TargetGuard;
   readonly writer: BackupWriter;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly tracer: Tracer;
-  /** Set only if continuous backup is enabled. See `ContinuousBackup.prepareStreamChoice`. */
+  /** Returns a function that chooses the continuous-backup stream for a new full backup. Set only if continuous backup is enabled. */
   readonly prepareStreamChoice?: (() => ChooseStream) | undefined;
 }
 
@@ -59,7 +57,7 @@ export interface BackupRunDependencies {
  * Returns the id of the continuous backup stream (a sequence of small incremental backups) to which a new
  * full backup belongs.
  */
-type ChooseStream = (view: ClusterView, reading: MemberStateReader, branch: Branch) => string;
+type ChooseStream = (view: ClusterView, stateReader: MemberStateReader, branch: Branch) => string;
 
 /**
  * The result of a backup run. If `isCurrent` is false, the cluster may have acknowledged writes that the
@@ -79,8 +77,8 @@ const ATTEMPTS_MAX = 3;
  * acknowledged writes and is not busy. `leader` is the wait for a leader, after which a quorum loss is
  * assumed. During a quorum loss, every backup waits for this time.
  */
-const WAIT_MS = { member: 60_000, leader: 10_000 };
-const WAIT_STEP_MS = 500;
+const WAIT_MS_MAX = { member: 60_000, leader: 10_000 };
+const WAIT_POLL_INTERVAL_MS = 500;
 /**
  * The maximum number of incremental backups on top of one full backup: about two days, at one every five
  * minutes. The limit bounds the duration of a restore.
@@ -129,7 +127,7 @@ export class BackupRun {
     for (let attempt = 1; ;) {
       if (signal.aborted) throw new BackupAbortedError();
       try {
-        const { view, backupsBeforeView, chooseStream } = await this.#awaitUpToDateView(
+        const { view, backupsBeforeView: backupsBeforeSurvey, chooseStream } = await this.#awaitUpToDateView(
           runStartedAt,
           control,
         );
@@ -139,7 +137,7 @@ export class BackupRun {
         if (!isCurrent && newestRestorable !== undefined && view.appliedIndex < newestRestorable.appliedIndex)
           return { kind: "nothing-new", since: newestRestorable, isCurrent };
         this.#refuseUnrelatedCluster(view);
-        const lastBackup = isFullWanted ? undefined : await this.#findParentBackup(view, backupsBeforeView);
+        const lastBackup = isFullWanted ? undefined : await this.#findParentBackup(view, backupsBeforeSurvey);
         const neededKind =
           lastBackup === undefined ? "full" : await this.#neededKindAfter(lastBackup, view, trace);
         if (lastBackup !== undefined && neededKind === undefined)
@@ -172,7 +170,7 @@ export class BackupRun {
         return { kind: "made", manifest, isCurrent };
       } catch (error) {
         if (!(error instanceof SourceError)) throw error;
-        if (error.kind === "busy" && clock.now() - runStartedAt < WAIT_MS.member) {
+        if (error.kind === "busy" && clock.now() - runStartedAt < WAIT_MS_MAX.member) {
           await this.#wait(control);
           continue;
         }
@@ -201,12 +199,10 @@ export class BackupRun {
     chooseStream: ChooseStream | undefined;
   }> {
     const { catalog, tracker, clock } = this.dependencies;
-    // The target is the acknowledged index of the first survey, because under load the followers never catch
-    // up with the index of the current survey. A target is kept for each voter set, because a member that is
-    // replaying its log may report an earlier voter set.
+    // The log index that a member must reach is the highest acknowledged index at the first survey. It isn't updated by later surveys, because under load the followers would never catch up with it. One such index is kept for each voter set, because a member that is replaying its log may report an earlier voter set.
     const targetIndexByVoters = new Map<string, number>();
     for (;;) {
-      const backupsBeforeView = new Set(catalog.backups);
+      const backupsBeforeSurvey = new Set(catalog.backups);
       const chooseStream = this.dependencies.prepareStreamChoice?.();
       const view = await this.#traced("survey", control.trace, () => tracker.track());
       const { clusterId, statuses, acknowledgedIndex, appliedIndex, hasLeader } = view;
@@ -215,14 +211,14 @@ export class BackupRun {
         view.isCurrent ||
         (acknowledgedIndex !== undefined &&
           appliedIndex >= targetIndexByVoters.getOrInsert(voterSetKey, acknowledgedIndex));
-      if (isCurrent || clock.now() - runStartedAt >= (hasLeader ? WAIT_MS.member : WAIT_MS.leader))
-        return { view: { ...view, isCurrent }, backupsBeforeView, chooseStream };
+      if (isCurrent || clock.now() - runStartedAt >= (hasLeader ? WAIT_MS_MAX.member : WAIT_MS_MAX.leader))
+        return { view: { ...view, isCurrent }, backupsBeforeView: backupsBeforeSurvey, chooseStream };
       await this.#wait(control);
     }
   }
 
   async #wait({ signal }: RunControl): Promise<void> {
-    await pause(WAIT_STEP_MS, this.dependencies.clock);
+    await pause(WAIT_POLL_INTERVAL_MS, this.dependencies.clock);
     if (signal.aborted) throw new BackupAbortedError();
   }
 
@@ -255,17 +251,17 @@ export class BackupRun {
    * Returns the newest backup if an incremental backup can be made on top of it, or `undefined` if a full
    * backup is needed.
    *
-   * @param backupsBeforeView The backups that existed before the survey `view` was taken.
+   * @param backupsBeforeSurvey The backups that existed before the survey `view` was taken.
    */
   async #findParentBackup(
     view: ClusterView,
-    backupsBeforeView: ReadonlySet<BackupRecord>,
+    backupsBeforeSurvey: ReadonlySet<BackupRecord>,
   ): Promise<BackupRecord | undefined> {
     const { catalog } = this.dependencies;
     // Continuous-backup segments that were written after the survey are skipped. They would make the cluster
     // seem older than its backups.
     let parent = catalog.backups.findLast(
-      (backup) => backup.stream === undefined || backupsBeforeView.has(backup),
+      (backup) => backup.stream === undefined || backupsBeforeSurvey.has(backup),
     );
     if (parent !== undefined && !(await this.dependencies.repository.has(parent))) {
       // Another program has removed or corrupted the parent backup.
@@ -278,12 +274,12 @@ export class BackupRun {
       return this.#logFallbackToFullBackup("the cluster's revision is older than the last backup");
     if (parent.encryption?.keyId !== this.dependencies.repository.key?.id)
       return this.#logFallbackToFullBackup("the last backup has another encryption key");
-    // Without the parent's end digest, a rollback of the cluster since that backup would go unnoticed, and
-    // the backup chain would mix two diverged histories.
+    // The parent's `endDigest` is the hash of the events of its last revision. Without that hash, a rollback of the cluster since the parent backup would go unnoticed, and the backup chain would mix two diverged histories.
     if (parent.label !== undefined && parent.endDigest === undefined)
       return this.#logFallbackToFullBackup("the lineage of the last backup is lost");
     if (lastRankChangeTime(view.lineage) > lastRankChangeTime(parent.lineage))
       return this.#logFallbackToFullBackup(KEPT_IN_PLACE_REASON);
+    /** The parent's place in its chain of backups, or `undefined` if no complete chain leads to the parent. */
     const parentChainLink = chainLinksById(catalog.backups).get(parent.id);
     if (parentChainLink === undefined)
       return this.#logFallbackToFullBackup("a backup that the last one continues is missing");
@@ -348,10 +344,10 @@ export class BackupRun {
 
 /** Converts an outcome into the notice for the client that requested the backup. */
 export function toBackupNotice(outcome: BackupOutcome): BackupNotice {
-  const leaderFlag = outcome.isCurrent ? {} : ({ hasLeader: false } as const);
+  const staleStateFields = outcome.isCurrent ? {} : ({ hasLeader: false } as const);
   return outcome.kind === "made"
-    ? { kind: "made", backup: summarizeBackup(outcome.manifest), ...leaderFlag }
-    : { kind: "nothing-new", since: summarizeBackup(outcome.since), ...leaderFlag };
+    ? { kind: "made", backup: summarizeBackup(outcome.manifest), ...staleStateFields }
+    : { kind: "nothing-new", since: summarizeBackup(outcome.since), ...staleStateFields };
 }
 
 function buildWriteOptions(

@@ -30,22 +30,29 @@ export interface BackupSchedulerOptions {
 }
 
 export interface BackupSchedulerDependencies {
+  /** Makes one backup. */
   readonly run: BackupRun;
   readonly verification: Verification;
   /** The continuous backup, or `undefined` if it is disabled. */
   readonly continuous: ContinuousBackup | undefined;
+  /** Merges the small incremental backups of a continuous backup into larger ones. */
   readonly merger: SegmentMerger;
+  /** Lists the backup target periodically. */
   readonly monitor: TargetMonitor;
+  /** Refuses a backup target whose earlier backups have vanished. */
   readonly guard: TargetGuard;
   readonly retention: BackupRetention;
+  /** Decides whether the cluster counts as backed up. */
   readonly evidence: BackupEvidence;
   readonly health: BackupHealth;
   readonly repository: BackupRepository;
   /** Lists the backups of `repository`. */
   readonly catalog: BackupCatalog;
+  /** Tells which scheduled backup or verification is due. */
   readonly dueRuns: DueRuns;
   readonly timestamps: RevisionTimestamps;
   readonly clock: Clock;
+  /** The wall clock (system time), which may jump. */
   readonly wall: WallClock;
   readonly logger: Logger;
   readonly tracer: Tracer;
@@ -86,8 +93,9 @@ const WAITING_NOTICE_INTERVAL_MS = 30_000;
  * The minimum interval between two unscheduled runs of the same kind, in milliseconds. Such a run either
  * repairs a broken backup chain, or removes old backups to free space in a failing target.
  */
-const EXTRA_RUN_INTERVAL_MS = 60_000;
+const UNSCHEDULED_RUN_INTERVAL_MS = 60_000;
 
+/** What the scheduler can run. "opening" is the first listing of the backup target, and "remove" removes expired backups. */
 type RunKind = DueRun | "opening" | "remove";
 
 /**
@@ -105,7 +113,7 @@ export class BackupScheduler {
   #currentRunPromise: Promise<void> = Promise.resolve();
   #isTargetListed = false;
   #nextListingAttemptAt = -Infinity;
-  #lastExtraRunAt = { repair: -Infinity, remove: -Infinity };
+  #lastUnscheduledRunAt = { repair: -Infinity, remove: -Infinity };
   #lastProgressAt = 0;
   #lastWaitingNoticeAt = 0;
 
@@ -126,6 +134,7 @@ export class BackupScheduler {
     );
   }
 
+  /** The kind of the run in progress, if any. */
   get running(): string | undefined {
     return this.#currentRunKind;
   }
@@ -135,10 +144,12 @@ export class BackupScheduler {
     return this.#currentRunKind === undefined ? 0 : this.dependencies.clock.now() - this.#lastProgressAt;
   }
 
+  /** The newest backup that can be restored. */
   get last(): BackupRecord | undefined {
     return this.dependencies.catalog.newestRestorable;
   }
 
+  /** The number of the running cluster's backups in the target. */
   get count(): number {
     return this.dependencies.catalog.ownHistory?.backups.length ?? 0;
   }
@@ -161,14 +172,14 @@ export class BackupScheduler {
     // new backup. To break this deadlock, they are removed here.
     if (
       health.targetFault !== undefined &&
-      this.#tryReserveExtraRun("remove") &&
+      this.#tryReserveUnscheduledRun("remove") &&
       retention.expired.length > 0
     )
       return this.#startRun("remove", () => this.#removeExpiredBackups());
-    const run = this.#nextRun();
-    if (run === "verify") this.#startRun(run, () => this.#verify());
-    else if (run !== undefined)
-      this.#startRun(run, () => this.#backUp({ kind: run, notify: () => undefined }));
+    const dueRun = this.#nextRun();
+    if (dueRun === "verify") this.#startRun(dueRun, () => this.#verify());
+    else if (dueRun !== undefined)
+      this.#startRun(dueRun, () => this.#backUp({ kind: dueRun, notify: () => undefined }));
   }
 
   /** Called instead of `tick` while another agent is active. The current run still finishes. */
@@ -192,6 +203,7 @@ export class BackupScheduler {
   request(request: BackupRequest): void {
     if (this.#queuedRequests.length >= QUEUED_REQUESTS_MAX)
       return request.notify({ kind: "failed", reason: "too many wait for a backup already" });
+    /** While this permit is held, backups are allowed even though the target has lost earlier backups. */
     const lossPermit = request.acceptsLoss === true ? this.dependencies.guard.permitLoss() : undefined;
     const notify = (notice: BackupNotice): void => {
       if (notice.kind !== "progress") lossPermit?.[Symbol.dispose]();
@@ -220,9 +232,9 @@ export class BackupScheduler {
 
   #nextRun(): DueRun | undefined {
     const { continuous, monitor, dueRuns, wall, logger } = this.dependencies;
-    const allowsExtraRun = continuous !== undefined || dueRuns.allowsExtra(wall.wallNow());
+    const allowsUnscheduledRun = continuous !== undefined || dueRuns.allowsExtra(wall.wallNow());
     const fullBackupReason =
-      allowsExtraRun && monitor.takeNewerForeignCluster()
+      allowsUnscheduledRun && monitor.takeNewerForeignCluster()
         ? "another cluster has begun backups in the target"
         : continuous?.takeFullBackupReason();
     if (fullBackupReason !== undefined) {
@@ -231,10 +243,10 @@ export class BackupScheduler {
       });
       return "full";
     }
-    const run = dueRuns.due(wall.wallNow());
-    if (continuous === undefined) return run === "full" || !allowsExtraRun ? run : (this.#repairRun() ?? run);
-    if (run !== "full" || !continuous.endsWithFull) return run;
-    dueRuns.recordSuccess(run, wall.wallNow());
+    const dueRun = dueRuns.due(wall.wallNow());
+    if (continuous === undefined) return dueRun === "full" || !allowsUnscheduledRun ? dueRun : (this.#repairRun() ?? dueRun);
+    if (dueRun !== "full" || !continuous.endsWithFull) return dueRun;
+    dueRuns.recordSuccess(dueRun, wall.wallNow());
     return undefined;
   }
 
@@ -245,7 +257,7 @@ export class BackupScheduler {
   #repairRun(): DueRun | undefined {
     const { catalog, evidence, health, metrics } = this.dependencies;
     const chainFault = catalog.runningCluster && evidence.chainFault;
-    if ((chainFault === undefined && !evidence.isLagUnknown) || !this.#tryReserveExtraRun("repair"))
+    if ((chainFault === undefined && !evidence.isLagUnknown) || !this.#tryReserveUnscheduledRun("repair"))
       return undefined;
     if (chainFault !== undefined && evidence.hadBackups) {
       metrics().runs.failed.value += 1;
@@ -254,10 +266,10 @@ export class BackupScheduler {
     return "incremental";
   }
 
-  #tryReserveExtraRun(kind: "repair" | "remove"): boolean {
+  #tryReserveUnscheduledRun(kind: "repair" | "remove"): boolean {
     const now = this.dependencies.clock.now();
-    if (now - this.#lastExtraRunAt[kind] < EXTRA_RUN_INTERVAL_MS) return false;
-    this.#lastExtraRunAt[kind] = now;
+    if (now - this.#lastUnscheduledRunAt[kind] < UNSCHEDULED_RUN_INTERVAL_MS) return false;
+    this.#lastUnscheduledRunAt[kind] = now;
     return true;
   }
 
@@ -268,9 +280,7 @@ export class BackupScheduler {
   }
 
   /**
-   * Switches to the new encryption key, if there is one. The backup store is then listed again, as if the
-   * agent had started with the new key file. No incremental backup builds on a backup with a former key. Such
-   * a backup is removed only if the key file still contains its key.
+   * Switches to the new encryption key, if there is one. The backup store is then listed again, as if the agent had started with the new key file. A backup with a former key is never the parent of an incremental backup. Retention removes such a backup only if the key file still contains that key.
    *
    * @returns False while a continuous-backup segment or a merge of segments still uses the old key.
    */
@@ -304,8 +314,8 @@ export class BackupScheduler {
     for (const { notify } of this.#queuedRequests) notify(WAITING_NOTICE);
   }
 
-  #startRun(run: RunKind, work: () => Promise<void>): void {
-    this.#currentRunKind = run;
+  #startRun(runKind: RunKind, work: () => Promise<void>): void {
+    this.#currentRunKind = runKind;
     this.#lastProgressAt = this.dependencies.clock.now();
     this.#currentRunPromise = work().finally(() => (this.#currentRunKind = undefined));
   }
@@ -343,7 +353,7 @@ export class BackupScheduler {
   }
 
   async #backUp({ kind, notify, trace, bytesPerSecond }: BackupRequest, isRequested = false): Promise<void> {
-    const { run, monitor, dueRuns, timestamps, health, abort, clock, wall, logger, metrics, publish } =
+    const { run: backupRun, monitor, dueRuns, timestamps, health, abort, clock, wall, logger, metrics, publish } =
       this.dependencies;
     const startedAt = clock.now();
     const wallStartedAt = wall.wallNow();
@@ -351,14 +361,14 @@ export class BackupScheduler {
     const span = this.#startTrace("backup", trace);
     span?.setAttribute("backup.kind", kind);
     try {
-      const reportProgress = (step: RepositoryProgress): void => {
+      const reportProgress = (progress: RepositoryProgress): void => {
         this.#lastProgressAt = clock.now();
-        notify({ kind: "progress", ...step });
+        notify({ kind: "progress", ...progress });
       };
       // A client that has requested a backup relies on the result at once. So the target is listed again
       // instead of trusting the last listing.
       if (isRequested) await monitor.list();
-      const outcome = await run.run(kind, {
+      const outcome = await backupRun.run(kind, {
         signal: abort.signal,
         progress: reportProgress,
         trace: span?.context,
@@ -429,7 +439,7 @@ export class BackupScheduler {
   }
 
   #startTrace(name: "backup" | "verify", parent?: TraceContext): Span | undefined {
-    const kind = name === "backup" && parent !== undefined ? "server" : "internal";
-    return this.dependencies.tracer.startRequest(`backup-agent ${name}`, parent, undefined, { kind });
+    const spanKind = name === "backup" && parent !== undefined ? "server" : "internal";
+    return this.dependencies.tracer.startRequest(`backup-agent ${name}`, parent, undefined, { kind: spanKind });
   }
 }

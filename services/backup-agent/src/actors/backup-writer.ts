@@ -19,18 +19,17 @@ import { inSpan } from "./in-span";
 export interface BackupWriterDependencies {
   readonly repository: BackupRepository;
   readonly source: MemberSource;
+  /** The wall clock (system time), which may jump. */
   readonly wall: WallClock;
   readonly logger: Logger;
   readonly tracer: Tracer;
   /** Returns 8 random hex digits. */
   readonly randomIdSuffix: () => string;
+  /** Returns the recorded times of the revisions up to `revision`, for point-in-time restores. */
   readonly timestampsUpTo: (revision: number) => readonly RevisionTimestamp[];
 }
 
-/**
- * Says how a new backup is written: which backup it builds on, and to which continuous-backup stream and
- * branch of the cluster's history it belongs.
- */
+/** The options for writing a backup: its parent backup, its continuous-backup stream, and its branch. */
 export interface BackupWriteOptions {
   /**
    * The position at which the previous backup ends, from which this incremental backup continues. `undefined`
@@ -42,7 +41,9 @@ export interface BackupWriteOptions {
    * stream.
    */
   readonly parent?: BackupRecord | undefined;
+  /** The id of the continuous backup's stream (its unbroken sequence of backups), if this backup belongs to one. */
   readonly stream: string | undefined;
+  /** The branch of the cluster's backup history. A new branch begins after each rollback of the cluster. */
   readonly branch: Branch;
   /** Whether the member computes a hash of its whole state for this backup. */
   readonly isHashed: boolean;
@@ -63,10 +64,7 @@ export interface RunControl {
   readonly bytesPerSecond?: number | undefined;
 }
 
-/**
- * The creation time of a continuous-backup segment already dates its last revision. So revision timestamps
- * within this many milliseconds of the creation time are not stored in the segment.
- */
+/** A segment of a continuous backup omits the revision timestamps that are within this many milliseconds of its creation time. They are redundant, because the creation time already tells when the segment's last revision was current. */
 const REDUNDANT_TIMESTAMP_MS = 500;
 
 /** The agent or the command was stopped during the backup. */
@@ -105,7 +103,7 @@ export class BackupWriter {
         (stateReader.revision === since.revision && stateReader.appliedIndex <= since.appliedIndex))
     )
       throw new SourceError("lost", "The member is not as far as the last backup");
-    const head = this.#buildHead(view, stateReader, options);
+    const backupHeader = this.#buildHeader(view, stateReader, options);
     // The hash is requested now, because the revision may be compacted later.
     const pendingHash = options.isHashed
       ? inSpan(tracer.startSpan("backup-agent hash", trace), () =>
@@ -123,40 +121,40 @@ export class BackupWriter {
         keyCount: since === undefined ? keys : keysAfterChanges,
         compactRevision: stateReader.compactRevision,
         hashKv: pendingHash && (await this.#awaitHash(pendingHash)),
-        marks: head.stream
-          ? timestamps.filter(({ time }) => Math.abs(head.createdAt - time) > REDUNDANT_TIMESTAMP_MS)
+        marks: backupHeader.stream
+          ? timestamps.filter(({ time }) => Math.abs(backupHeader.createdAt - time) > REDUNDANT_TIMESTAMP_MS)
           : timestamps,
       };
     };
     let writtenBytes = 0;
-    const progressUnlessAborted = (step: RepositoryProgress): void => {
+    const reportProgressOrThrowIfAborted = (progressReport: RepositoryProgress): void => {
       if (signal.aborted) throw new BackupAbortedError();
-      if (step.phase === "write") writtenBytes = step.bytes;
+      if (progressReport.phase === "write") writtenBytes = progressReport.bytes;
       // The size of an incremental backup is unknown until it is finished, so its write phase reports no
       // percentage.
       const [doneBytes, totalBytes] =
-        step.phase === "verify"
-          ? [step.bytes, writtenBytes]
+        progressReport.phase === "verify"
+          ? [progressReport.bytes, writtenBytes]
           : [stateReader.bytesRead, since ? 0 : stateReader.storedBytes];
-      progress(totalBytes === 0 ? step : { ...step, share: Math.min(1, doneBytes / totalBytes) });
+      progress(totalBytes === 0 ? progressReport : { ...progressReport, share: Math.min(1, doneBytes / totalBytes) });
     };
     try {
       const chunks = unlessAborted(stateReader.chunks(), signal);
       return await inSpan(tracer.startSpan("backup-agent transfer", trace), () =>
         repository.write(
-          { ...head, isUrgent: options.isUrgent === true },
+          { ...backupHeader, isUrgent: options.isUrgent === true },
           chunks,
           buildEndRecord,
-          progressUnlessAborted,
+          reportProgressOrThrowIfAborted,
         ),
       );
     } catch (error) {
-      await this.#discard(head);
+      await this.#discard(backupHeader);
       throw error;
     }
   }
 
-  #buildHead(
+  #buildHeader(
     view: ClusterView,
     stateReader: MemberStateReader,
     { since, parent, stream, branch }: BackupWriteOptions,
@@ -198,15 +196,15 @@ export class BackupWriter {
    * Removes the data of a failed backup. If the removal fails, a later cleanup deletes the data. Until then
    * they do no harm, because data without a manifest don't count as a backup.
    */
-  async #discard(head: BackupHead): Promise<void> {
+  async #discard(backupHeader: BackupHead): Promise<void> {
     const { repository, logger } = this.dependencies;
     // While the target is unreachable, a continuous backup fails to write one segment every second. Warnings
     // for these would flood the log.
-    const level = head.stream && head.kind === "incremental" ? "debug" : "warn";
+    const logLevel = backupHeader.stream && backupHeader.kind === "incremental" ? "debug" : "warn";
     await repository
-      .remove(head)
+      .remove(backupHeader)
       .catch((error: unknown) =>
-        logger[level]("data of a failed backup could not be removed", { id: head.id, error }),
+        logger[logLevel]("data of a failed backup could not be removed", { id: backupHeader.id, error }),
       );
   }
 }

@@ -41,10 +41,7 @@ export interface ContinuousBackupDependencies {
 
 /** The position up to which the current continuous-backup stream has been written. */
 interface ActiveStreamEnd extends StreamEnd {
-  /**
-   * The digest of the state at this position. Like `metaDigest`, it is filled in later, because a stream
-   * begins before its first full backup has been read.
-   */
+  /** A hash of the events of the last revision at this position. Like `metaDigest`, it is filled in later, because a stream begins before its first full backup has been read. */
   endDigest?: string | undefined;
   /** A digest of users, roles, members and other metadata. `undefined` until it is known. */
   metaDigest?: string;
@@ -53,10 +50,7 @@ interface ActiveStreamEnd extends StreamEnd {
    * a log entry but needs no segment.
    */
   checkedIndex: number;
-  /**
-   * The net number of keys added since the full backup with which this agent began the continuous-backup
-   * stream.
-   */
+  /** The number of keys added minus the number of keys deleted, since the revision `sinceRevision`. That is the revision of the full backup with which this agent began the stream. */
   readonly addedKeys?: { readonly sinceRevision: number; readonly count: number } | undefined;
 }
 
@@ -64,19 +58,21 @@ interface ActiveStreamEnd extends StreamEnd {
  * The backoff between consecutive full backups. A client that often compacts all history breaks each new
  * continuous-backup stream, and each break needs a full backup. So the wait doubles each time.
  */
-const FULL_BACKOFF_MS = { min: 1000, max: 60_000 };
+const FULL_BACKUP_BACKOFF_MS = { min: 1000, max: 60_000 };
 
 const ROLLED_BACK_REASON = "the cluster was rolled back";
 
 export class ContinuousBackup {
   #streamEnd: ActiveStreamEnd | undefined;
+  /** Why no continuous-backup stream is active. It is logged as the reason for the next full backup. */
   #noStreamReason = "continuous backup begins";
   /** The id of the last continuous-backup stream that was seen to be restorable up to its end. */
   #lastRestorableStreamId: string | undefined;
   #segmentWriteInProgress: Promise<void> | undefined;
   #lastProgressAt = 0;
-  /** When the cluster was last seen. This and the following times are monotonic. */
+  /** The monotonic time at which a member last reported its status. */
   #clusterLastSeenAt = -Infinity;
+  /** While segment writes are failing: the time at which the failure is to be reported next. */
   #reportFailureAt: number | undefined;
   #lastFullBackupAttempt = { at: -Infinity, waitMs: 0 };
   /**
@@ -147,8 +143,7 @@ export class ContinuousBackup {
       starts,
       checkedIndex: appliedIndex,
     };
-    // The stream is marked as restorable now, because a verification may break the backup chain before the
-    // first `step` has seen it intact.
+    // The stream is marked as restorable now, and not only at the next call of `step`. A verification may find the backup chain broken before that call, and this must still be reported as a loss.
     if (chainToStreamEnd(catalog.backups, this.#streamEnd) !== undefined)
       this.#lastRestorableStreamId = streamIdentity.stream;
   }
@@ -170,10 +165,10 @@ export class ContinuousBackup {
     if (now < lastFullBackupAt + waitMs || this.#clusterLastSeenAt <= lastFullBackupAt) return undefined;
     const chain = this.#backupChainToStreamEnd;
     if (chain !== undefined && !hasOutgrownBase(chain)) return undefined;
-    const isConsecutive = now - lastFullBackupAt < 5 * FULL_BACKOFF_MS.max;
+    const followsRecentFullBackup = now - lastFullBackupAt < 5 * FULL_BACKUP_BACKOFF_MS.max;
     this.#lastFullBackupAttempt = {
       at: now,
-      waitMs: isConsecutive ? Math.min(2 * waitMs, FULL_BACKOFF_MS.max) : FULL_BACKOFF_MS.min,
+      waitMs: followsRecentFullBackup ? Math.min(2 * waitMs, FULL_BACKUP_BACKOFF_MS.max) : FULL_BACKUP_BACKOFF_MS.min,
     };
     if (this.#streamEnd === undefined) return this.#noStreamReason;
     if (chain === undefined && this.#lastRestorableStreamId === this.#streamEnd.stream) {
@@ -190,9 +185,8 @@ export class ContinuousBackup {
    * the continuous-backup stream for that backup. If no stream is active, a new stream begins at the backup's
    * state.
    */
-  prepareStreamChoice(): (view: ClusterView, reading: MemberStateReader, branch: Branch) => string {
-    // The stream's end is captured before the survey. Compared with segments written after the survey, the
-    // cluster would seem to have lost writes.
+  prepareStreamChoice(): (view: ClusterView, stateReader: MemberStateReader, branch: Branch) => string {
+    // The stream's end is captured before the survey (the query of the members' status). More segments may be written after the survey. If the survey were compared with those segments, the cluster would seem to have lost writes.
     const streamEndBeforeSurvey = this.#streamEnd;
     return (view, { revision, appliedIndex }, branch) => {
       this.#abandonIfBroken(
@@ -331,9 +325,9 @@ export class ContinuousBackup {
     await guard.checkMounted();
     using stateReader = await this.#openChangeReader(view, streamEnd);
     if (stateReader.compactRevision > streamEnd.revision)
-      return this.#reportGap(streamEnd, stateReader.compactRevision);
+      return this.#reportCompactionGap(streamEnd, stateReader.compactRevision);
     const startedAt = clock.now();
-    const progress = (): void => void (this.#lastProgressAt = clock.now());
+    const recordProgress = (): void => void (this.#lastProgressAt = clock.now());
     const writeOptions = {
       since: { ...streamEnd, keyCount: this.#keyCountAt(streamEnd) },
       stream: streamEnd.stream,
@@ -343,7 +337,7 @@ export class ContinuousBackup {
     };
     const segment = await writer.write(view, stateReader, writeOptions, {
       signal,
-      progress,
+      progress: recordProgress,
       trace: span?.context,
     });
     const { id, revision, appliedIndex, endDigest, data } = segment;
@@ -388,7 +382,7 @@ export class ContinuousBackup {
     return baseFullBackup && baseFullBackup.keys + addedKeys.count;
   }
 
-  #reportGap(streamEnd: StreamEnd, compactRevision: number): void {
+  #reportCompactionGap(streamEnd: StreamEnd, compactRevision: number): void {
     if (this.#streamEnd !== streamEnd) return;
     this.#reportLoss(
       `the history was compacted up to revision ${compactRevision}, but the backups end at ${streamEnd.revision}. The revisions between can't be restored`,

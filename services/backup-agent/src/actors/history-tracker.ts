@@ -52,17 +52,10 @@ const LEADER_STEP_DOWN_MS = 10_000;
 const FORK_POINTS_MAX = 16;
 
 export class HistoryTracker {
-  #lastTrackCall: Promise<unknown> = Promise.resolve();
-  /**
-   * Identifies the last successful comparison of a backup with the cluster's events: the backup id, and the
-   * cluster's revision and effect hash. An unchanged cluster is not read again.
-   */
+  #pendingTrackCall: Promise<unknown> = Promise.resolve();
+  /** Identifies the last comparison that found a backup's events to match the cluster's. It consists of the backup id, the cluster's revision and the effect hash. While these stay the same, the comparison isn't repeated. */
   #lastComparisonKey = "";
-  /**
-   * The last backup that the cluster was proven to continue, with the members' process starts at the time of
-   * that proof. These newer starts are needed because the members that the backup itself lists may have been
-   * replaced since.
-   */
+  /** The last backup that the cluster was proven to continue, with the members' latest process starts at the time of that proof. Later rollback checks try these starts before those stored in the backup, because the members that the backup lists may have been replaced since. */
   #lastProvenBackup: (ObservedState & Pick<BackupRecord, "id">) | undefined;
 
   constructor(private readonly dependencies: HistoryTrackerDependencies) {}
@@ -75,8 +68,8 @@ export class HistoryTracker {
    * @throws {BlobStoreError}
    */
   track(): Promise<ClusterView> {
-    const trackResult = this.#lastTrackCall.then(() => this.#track());
-    this.#lastTrackCall = trackResult.catch(() => undefined);
+    const trackResult = this.#pendingTrackCall.then(() => this.#track());
+    this.#pendingTrackCall = trackResult.catch(() => undefined);
     return trackResult;
   }
 
@@ -139,8 +132,7 @@ export class HistoryTracker {
   ): Promise<boolean | undefined> {
     const lastBackup = history?.backups.at(-1);
     if (lastBackup === undefined) return true;
-    // If the last backup comes from another cluster, this cluster was restored or recovered from that
-    // cluster, and has no backups of its own to contradict.
+    // If the last backup in this history comes from another cluster, then the running cluster was restored or recovered from that cluster. The running cluster has no backups of its own yet, so no rollback can be detected.
     if (
       !isSameCluster(
         { clusterId: lastBackup.clusterId, mark: (lastBackup.lineage ?? lastBackup.label)?.mark },
@@ -163,9 +155,9 @@ export class HistoryTracker {
     const hasBackedUpEvents =
       comparisonKey === this.#lastComparisonKey || (await this.dependencies.source.continues(view, backup));
     if (hasBackedUpEvents === true) this.#lastComparisonKey = comparisonKey;
-    const continues = hasBackedUpEvents ?? hasBackedUpEntries;
-    if (continues === true) this.#lastProvenBackup = { id, appliedIndex, starts: view.starts };
-    return continues;
+    const doesContinueBackup = hasBackedUpEvents ?? hasBackedUpEntries;
+    if (doesContinueBackup === true) this.#lastProvenBackup = { id, appliedIndex, starts: view.starts };
+    return doesContinueBackup;
   }
 
   #clusterHasEntriesOf(backup: BackupRecord, { startLists }: ClusterView): boolean | undefined {

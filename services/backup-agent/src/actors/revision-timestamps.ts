@@ -34,10 +34,10 @@ export class RevisionTimestamps {
    * Records the cluster's current revision with a timestamp. While the revision stays the same, only the
    * first and the last timestamp of that revision are kept.
    *
-   * @param time Milliseconds since 1970. The time may be earlier than the previous timestamp if the clock was
+   * @param wallTimeMs Milliseconds since 1970. The time may be earlier than the previous timestamp if the clock was
    *   set back. The restore handles that case.
    */
-  add(time: number, view: ClusterView): void {
+  add(wallTimeMs: number, view: ClusterView): void {
     this.clearIfDiverged(view);
     const timestamps = this.#timestamps;
     const { revision } = view;
@@ -46,7 +46,7 @@ export class RevisionTimestamps {
     if (lastTimestamp !== undefined && revision < lastTimestamp.revision) return;
     this.#lastClusterView = view;
     if (lastTimestamp?.revision === revision && timestamps.at(-2)?.revision === revision) timestamps.pop();
-    timestamps.push({ time, revision });
+    timestamps.push({ time: wallTimeMs, revision });
     if (timestamps.length > TIMESTAMPS_MAX)
       this.#timestamps = timestamps.filter((_, index) => index % 2 === 0);
   }

@@ -29,10 +29,7 @@ export interface SegmentMergerDependencies {
   readonly randomIdSuffix: () => string;
 }
 
-/**
- * How long the segments of a continuous backup stay in the store after they were merged, in milliseconds. The
- * delay is longer than a listing of the store takes.
- */
+/** How long a segment of a continuous backup stays in the store after it was merged into a larger backup, in milliseconds. The delay is longer than a listing of the store takes, so that no listing misses both. */
 const REMOVAL_DELAY_MS = 30_000;
 
 /**
@@ -44,18 +41,15 @@ const REMOVAL_DELAY_MS = 30_000;
  * its data, so the process may be killed at any step.
  */
 export class SegmentMerger {
-  #runningRound: Promise<void> | undefined;
-  /**
-   * The ids of the backups that a merged backup had made redundant by the end of the last round, and the time
-   * of that round. The next round removes these backups.
-   */
+  #runningMergeRound: Promise<void> | undefined;
+  /** The ids of the backups that were already merged into larger backups when the last merge round ended, and the time at which it ended. The next round removes these backups. */
   #redundantAtLastRound = { ids: new Set<string>(), at: -Infinity };
 
   constructor(private readonly dependencies: SegmentMergerDependencies) {}
 
   /** The merge round that is running, if any. */
   get work(): Promise<void> | undefined {
-    return this.#runningRound;
+    return this.#runningMergeRound;
   }
 
   /**
@@ -64,17 +58,17 @@ export class SegmentMerger {
    */
   startRoundIfDue(): void {
     const { catalog, clock, signal } = this.dependencies;
-    if (this.#runningRound !== undefined || signal.aborted || catalog.runningCluster === undefined) return;
+    if (this.#runningMergeRound !== undefined || signal.aborted || catalog.runningCluster === undefined) return;
     if (clock.now() - this.#redundantAtLastRound.at < REMOVAL_DELAY_MS) return;
     if (catalog.mergedSegments.size === 0 && this.#planNextMerge().length === 0) return;
-    this.#runningRound = this.#runRound().finally(() => (this.#runningRound = undefined));
+    this.#runningMergeRound = this.#runMergeRound().finally(() => (this.#runningMergeRound = undefined));
   }
 
   #planNextMerge(): ReturnType<typeof planMerge<BackupRecord>> {
     return planMerge(this.dependencies.catalog.backups);
   }
 
-  async #runRound(): Promise<void> {
+  async #runMergeRound(): Promise<void> {
     const { catalog, health, clock, metrics, signal } = this.dependencies;
     const runAndReportFailure = (failureText: string, work: () => Promise<void>): Promise<void> =>
       work().catch((error: unknown) => {

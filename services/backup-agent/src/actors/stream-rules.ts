@@ -61,11 +61,7 @@ export function hasLostWrites(
   return hasLostEntries || hasLostRevisions;
 }
 
-/**
- * The reason that is given for a full backup after this cluster was chosen to stay in place of a competing
- * cluster. A restore uses the newest backups to decide which cluster wins, so even an idle cluster must
- * record that choice in a new backup.
- */
+/** The logged reason for a full backup after a split brain in which this cluster was chosen over the competing cluster. A restore looks at the newest backups to decide which cluster won. So even an idle cluster must record the choice in a new backup. */
 export const KEPT_IN_PLACE_REASON = "the cluster was kept in place of another one since the last backup";
 
 /**
@@ -101,12 +97,12 @@ export function chainToStreamEnd(
  * Returns true if the incremental backups of a chain are larger than the chain's full backup. A new full
  * backup then bounds the time and the disk space of a restore, and at most doubles the stored bytes.
  */
-export function hasOutgrownBase([base, ...changes]: readonly BackupRecord[]): boolean {
-  const changedBytes = changes.reduce((sum, { rowBytes, appliedIndex, stream }) => {
+export function hasOutgrownBase([fullBackup, ...incrementalBackups]: readonly BackupRecord[]): boolean {
+  const changedBytes = incrementalBackups.reduce((sum, { rowBytes, appliedIndex, stream }) => {
     // A merged incremental backup may begin long before the full backup. Only the part after the full backup
     // counts.
-    const fractionAfterBase = (appliedIndex - base!.appliedIndex) / (appliedIndex - stream!.sinceIndex);
+    const fractionAfterBase = (appliedIndex - fullBackup!.appliedIndex) / (appliedIndex - stream!.sinceIndex);
     return sum + rowBytes * Math.min(1, fractionAfterBase);
   }, 0);
-  return changedBytes > Math.max(base!.rowBytes, CHANGED_BYTES_MIN);
+  return changedBytes > Math.max(fullBackup!.rowBytes, CHANGED_BYTES_MIN);
 }

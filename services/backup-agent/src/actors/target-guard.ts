@@ -40,6 +40,7 @@ export class TargetGuard {
    * checked against the backups that the members remember.
    */
   #knownFullIds: readonly string[] | undefined;
+  /** The number of permits from `permitLoss` that are still held. While it is above 0, lost backups are tolerated. */
   #lossPermitCount = 0;
 
   constructor(
@@ -101,9 +102,7 @@ export class TargetGuard {
   }
 
   /**
-   * Makes the members remember the backup target of a standby agent, which loads no catalog. A directory is
-   * known to be a network share only if the standby agent has seen backups in it. Otherwise the directory may
-   * be local to the machine, and legitimately empty when the agent becomes active.
+   * Makes the members remember the backup target of a standby agent, so that a later loss of its backups is detected. A standby agent loads no catalog, so the directory is listed here. The directory is registered only if it contains backups, which shows that it is a network share. An empty directory may be local to this machine, and may rightly still be empty when the agent becomes active.
    *
    * @returns False if the directory has no full backups yet, so the caller should try again soon.
    * @throws {BlobStoreError}
@@ -113,8 +112,8 @@ export class TargetGuard {
     const { repository, source } = this.dependencies;
     if (isRemoteTarget(this.access.target)) return true;
     const wantsTimestamps = (): boolean => false;
-    const isKnown = (): boolean => true; // treats every backup as already loaded, so that no manifest is read
-    const { listing } = await repository.loadAll(wantsTimestamps, isKnown);
+    const isAlreadyLoaded = (): boolean => true; // treats every backup as already loaded, so that no manifest is read
+    const { listing } = await repository.loadAll(wantsTimestamps, isAlreadyLoaded);
     const ids = [...listing.keys()];
     if (fullBackupIdsToRemember(ids).length === 0) return false;
     const view = await source.survey();
@@ -145,11 +144,11 @@ export class TargetGuard {
         [remembered.agent, remembered.host, remembered.target, remembered.fulls],
         [agent, host, target, fullBackupIds],
       );
-    const outdatedMembers = [...(view?.knownTargets ?? [])].filter(
+    const membersWithOutdatedRecord = [...(view?.knownTargets ?? [])].filter(
       ([, knownTargets]) => !knownTargets.some(isUpToDate),
     );
     await this.dependencies.source.remember(
-      outdatedMembers.map(([member]) => member),
+      membersWithOutdatedRecord.map(([member]) => member),
       { ...this.access, fulls: fullBackupIds },
     );
   }

@@ -16,7 +16,9 @@ import type { TargetGuard } from "./target-guard";
 
 export interface TargetMonitorDependencies {
   readonly catalog: BackupCatalog;
+  /** Finds out which of the target's backups the running cluster continues. */
   readonly tracker: HistoryTracker;
+  /** Refuses a backup target whose earlier backups have vanished. */
   readonly guard: TargetGuard;
   readonly merger: SegmentMerger;
   readonly health: BackupHealth;
@@ -27,11 +29,9 @@ export interface TargetMonitorDependencies {
   readonly signal: AbortSignal;
 }
 
-/**
- * The time between two listings of the backup target, in milliseconds. The manual states how soon lost
- * backups are noticed. That time follows from this value and `LISTING_STALE_MS`.
- */
+/** The time between two listings of the backup target, in milliseconds. The manual promises how soon lost backups are noticed, and that promise depends on this value and on `LISTING_STALE_MS`. */
 const LISTING_INTERVAL_MS = 60_000;
+/** A listing that is older than this no longer counts as evidence that the backups exist. */
 const LISTING_STALE_MS = 2 * LISTING_INTERVAL_MS;
 /**
  * The shorter time between listings that applies while the listing fails, or while the cluster doesn't match
@@ -43,6 +43,7 @@ const URGENT_LISTING_INTERVAL_MS = 5000;
  * the listing only so that new members learn about the target.
  */
 const STANDBY_LISTING_INTERVAL_MS = 60 * LISTING_INTERVAL_MS;
+/** How often backups that couldn't be read are tried again. */
 const RETRY_UNREADABLE_MS = 60 * LISTING_INTERVAL_MS;
 
 /**
@@ -58,10 +59,7 @@ export class TargetMonitor {
   #listingFailure: { readonly reason: string; readonly reportedAt: number } | undefined;
   /** The ids of other clusters' backup histories about which a warning has been logged. */
   readonly #loggedForeignIds = new Set<string>();
-  /**
-   * The ids of other clusters' backup histories that have already triggered an extra backup (see
-   * `takeNewerForeignCluster`).
-   */
+  /** The ids of other clusters' backup histories that have already caused this cluster to make an extra backup. Each history causes only one: see `takeNewerForeignCluster`. */
   readonly #handledForeignIds = new Set<string>();
 
   constructor(private readonly dependencies: TargetMonitorDependencies) {
@@ -111,6 +109,7 @@ export class TargetMonitor {
     return newerForeignHistories.length > 0;
   }
 
+  /** Starts a check of the backup target if one is due. With `isUrgent`, the shorter interval between checks applies. */
   tick(isUrgent: boolean): void {
     const { clock, signal } = this.dependencies;
     const waitMs =
@@ -135,9 +134,9 @@ export class TargetMonitor {
     const { guard, clock } = this.dependencies;
     this.#nextStandbyCheckAt = Infinity;
     // Errors are ignored: the active agent reports problems of the target and of the members.
-    const isDone = await guard.registerStandbyTarget().catch(() => false);
+    const isTargetRegistered = await guard.registerStandbyTarget().catch(() => false);
     this.#nextStandbyCheckAt =
-      clock.now() + (isDone ? STANDBY_LISTING_INTERVAL_MS : URGENT_LISTING_INTERVAL_MS);
+      clock.now() + (isTargetRegistered ? STANDBY_LISTING_INTERVAL_MS : URGENT_LISTING_INTERVAL_MS);
   }
 
   /**

@@ -31,6 +31,7 @@ export interface VerificationDependencies {
   readonly repository: BackupRepository;
   readonly catalog: BackupCatalog;
   readonly source: MemberSource;
+  /** The wall clock (system time), which may jump. */
   readonly wall: WallClock;
   readonly logger: Logger;
   /** Aborted when the agent stops. */
@@ -126,13 +127,13 @@ export class Verification {
       if (backupNamedInError !== undefined) return catalog.markUnusable(backupNamedInError, error);
     }
     if (!hasErrorCode(error, CORRUPTION_CODES)) return;
-    for (const endBackup of new Set([...chain.slice(0, 1), ...chain.slice(-1)])) {
+    for (const firstOrLastBackup of new Set([...chain.slice(0, 1), ...chain.slice(-1)])) {
       // If the backup was merged into a larger backup meanwhile, the merged backup is marked instead.
       const backup =
-        catalog.backups.find(({ id }) => id === endBackup.id) ??
+        catalog.backups.find(({ id }) => id === firstOrLastBackup.id) ??
         catalog.backups.find(
           (candidate) =>
-            isSameStream(candidate, endBackup) && candidate.appliedIndex >= endBackup.appliedIndex,
+            isSameStream(candidate, firstOrLastBackup) && candidate.appliedIndex >= firstOrLastBackup.appliedIndex,
         );
       if (backup !== undefined)
         catalog.markUnusable(
@@ -160,93 +161,91 @@ export class Verification {
     onProgress: () => void,
   ): Promise<Pick<VerificationResult, "earlierChains" | "isComplete">> {
     const { catalog, wall, isFullBackupUrgent } = this.dependencies;
-    const since = (this.#oldestTimeToCheck ??= wall.wallNow() - FIRST_VERIFICATION_LOOKBACK_MS);
+    const oldestTimeToCheck = (this.#oldestTimeToCheck ??= wall.wallNow() - FIRST_VERIFICATION_LOOKBACK_MS);
     const recentFullBackups = catalog.backups.filter(
-      ({ kind, createdAt }) => kind === "full" && createdAt >= since,
+      ({ kind, createdAt }) => kind === "full" && createdAt >= oldestTimeToCheck,
     );
     for (const id of this.#checkedFullBackupIds)
       if (!recentFullBackups.some((full) => full.id === id)) this.#checkedFullBackupIds.delete(id);
     let checkedChainCount = 0;
-    for (const full of recentFullBackups.filter(({ id }) => !this.#checkedFullBackupIds.has(id))) {
+    for (const fullBackup of recentFullBackups.filter(({ id }) => !this.#checkedFullBackupIds.has(id))) {
       if (checkedChainCount > 0 && isFullBackupUrgent())
         return { earlierChains: checkedChainCount, isComplete: false };
       try {
-        if (await this.#checkChainBefore(full, onProgress)) checkedChainCount += 1;
+        if (await this.#checkChainBefore(fullBackup, onProgress)) checkedChainCount += 1;
       } catch (error) {
-        if (hasErrorCode(error, CORRUPTION_CODES)) this.#checkedFullBackupIds.add(full.id);
+        if (hasErrorCode(error, CORRUPTION_CODES)) this.#checkedFullBackupIds.add(fullBackup.id);
         this.#markChainUnusable([], error);
         throw error;
       }
-      this.#checkedFullBackupIds.add(full.id);
+      this.#checkedFullBackupIds.add(fullBackup.id);
     }
     return { earlierChains: checkedChainCount, isComplete: true };
   }
 
   /**
-   * Verifies the backup chain that ends just before the full backup `full`.
+   * Verifies the backup chain that ends just before `fullBackup`.
    *
    * @returns False if nothing was restored, because there is no such chain or the chain already includes a
    *   member's hash.
    */
-  async #checkChainBefore(full: BackupRecord, onProgress: () => void): Promise<boolean> {
+  async #checkChainBefore(fullBackup: BackupRecord, onProgress: () => void): Promise<boolean> {
     const { backups } = this.dependencies.catalog;
-    const { revision, appliedIndex: index, compactRevision } = full;
+    const { revision, appliedIndex: index, compactRevision } = fullBackup;
     const chain = chainInStream(
-      backups.filter(({ id }) => id !== full.id),
-      full,
+      backups.filter(({ id }) => id !== fullBackup.id),
+      fullBackup,
       index,
     );
     if (chain !== undefined) {
-      if (chain.length > 1) await this.#restore({ chain, revision, index }, full.hashKv, onProgress);
+      if (chain.length > 1) await this.#restore({ chain, revision, index }, fullBackup.hashKv, onProgress);
       return chain.length > 1;
     }
     const earlierBackups = backups.slice(
       0,
-      backups.findIndex(({ id }) => id === full.id),
+      backups.findIndex(({ id }) => id === fullBackup.id),
     );
     const previousBackup = earlierBackups.at(-1);
     const chainLinks = chainLinksById(backups);
-    // Looks for a gap in the continuous backup. Retention removes a chain's backups newest first, so
-    // incremental backups after a gap mean that a backup was lost.
+    // Looks for a gap in the continuous backup. Retention can't cause a gap, because it removes a chain's backups newest first. So if incremental backups exist after a gap, a backup was lost.
     const previousFullBackup = earlierBackups.findLast(
-      (backup) => backup.kind === "full" && isSameStream(backup, full),
+      (backup) => backup.kind === "full" && isSameStream(backup, fullBackup),
     );
     const firstBackupAfterGap =
       previousFullBackup &&
       earlierBackups
         .slice(earlierBackups.indexOf(previousFullBackup))
-        .find((backup) => isSameStream(backup, full) && !chainLinks.has(backup.id));
+        .find((backup) => isSameStream(backup, fullBackup) && !chainLinks.has(backup.id));
     if (firstBackupAfterGap)
       throw new BackupCorruptError(
         firstBackupAfterGap.id,
         `the changes before it, up to revision ${firstBackupAfterGap.sinceRevision}, are missing`,
       );
     if (
-      previousBackup?.clusterId !== full.clusterId ||
+      previousBackup?.clusterId !== fullBackup.clusterId ||
       previousBackup.kind === "full" ||
       previousBackup.hashKv !== undefined
     )
       return false;
     if (!chainLinks.has(previousBackup.id)) return false;
-    // The full backup contains the history back to its compact revision. So restoring the full backup yields
-    // the expected hash for the earlier chain's last revision.
+    // A full backup includes old revisions, back to its compact revision. So the full backup is restored at the earlier chain's last revision. That gives the hash which the earlier chain must have.
     const hash =
       compactRevision <= previousBackup.revision && previousBackup.revision <= revision
         ? await this.#restore(
-            { chain: [full], revision: previousBackup.revision, index },
+            { chain: [fullBackup], revision: previousBackup.revision, index },
             undefined,
             onProgress,
           )
         : undefined;
-    const expected =
+    const expectedHash =
       hash === undefined ? undefined : { hash, revision: previousBackup.revision, compactRevision };
-    await this.#restore(requireChain(backups, previousBackup.id), expected, onProgress);
+    await this.#restore(requireChain(backups, previousBackup.id), expectedHash, onProgress);
     return true;
   }
 
   #restore(
     chainToVerify: ChainToVerify,
-    expected: MemberHash | undefined,
+    expectedHash: MemberHash | undefined,
     onProgress: () => void,
   ): Promise<number> {
     const { repository, signal, restore = hashInScratchDirectory } = this.dependencies;
@@ -257,7 +256,7 @@ export class Verification {
         chunks: unlessAborted(chunks, signal),
       })),
       revision: chainToVerify.revision,
-      expected,
+      expected: expectedHash,
       progress: onProgress,
     });
   }

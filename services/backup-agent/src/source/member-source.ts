@@ -60,8 +60,7 @@ export class MemberSource {
    */
   async survey(): Promise<ClusterView> {
     const statuses = await withSourceErrors(this.#stateSource.survey());
-    // Corrupt members are ignored if possible. A corrupt member may be ahead of the others, but no backup is
-    // made from it.
+    // Corrupt members are ignored, unless all responding members are corrupt. A corrupt member may be ahead of the others, but no backup is made from it.
     const readableStatuses = statuses.filter((status) => readableMembers([status]).length > 0);
     const relevantStatuses = readableStatuses.length > 0 ? readableStatuses : statuses;
     const mostUpToDateStatus = relevantStatuses.reduce((best, other) =>
@@ -75,7 +74,7 @@ export class MemberSource {
       effectHash,
     } = mostUpToDateStatus;
     const acknowledgedIndex = this.#acknowledgedIndex.compute(statuses);
-    const voters = newestVoterSets(statuses);
+    const voterSets = newestVoterSets(statuses);
     const backupInfoByMember = statuses.flatMap(({ memberId, backups }) => {
       const backupInfo = parseMemberBackupMemory(backups);
       return backupInfo === undefined ? [] : [{ memberId, ...backupInfo }];
@@ -92,7 +91,7 @@ export class MemberSource {
       hasLeader: statuses.some(({ leader }) => leader !== undefined),
       isCurrent: appliedIndex >= (acknowledgedIndex ?? Infinity),
       starts: backupInfoByMember
-        .filter(({ memberId }) => isVoter(voters, memberId))
+        .filter(({ memberId }) => isVoter(voterSets, memberId))
         .flatMap(({ memberId, starts }) =>
           starts.slice(-1).map(({ incarnation, nonce }) => ({ member: hexId(memberId), incarnation, nonce })),
         ),
@@ -146,15 +145,14 @@ export class MemberSource {
     sinceIndex?: number,
     bytesPerSecond?: number,
   ): Promise<MemberStateReader> {
-    // The previous backup's last revision is read again, so that its events can be compared with the backup's
-    // hash. `since` is at least 1, because 0 would request the whole state and revision 1 has no events.
+    // The previous backup's last revision is read again, so that its events can be compared with the hash in that backup. `since` is at least 1, because 0 would request the whole state. Skipping revision 1 loses nothing, because it has no events.
     const filter = {
       since: previousBackup === undefined ? 0 : Math.max(1, previousBackup.revision - 1),
       sinceIndex,
     };
-    const rate = bytesPerSecond && Math.min(bytesPerSecond, this.bytesPerSecondMax ?? Infinity);
+    const limitedBytesPerSecond = bytesPerSecond && Math.min(bytesPerSecond, this.bytesPerSecondMax ?? Infinity);
     const { member, chunks } = await withSourceErrors(
-      this.#stateSource.open(statuses, filter, appliedIndex, rate),
+      this.#stateSource.open(statuses, filter, appliedIndex, limitedBytesPerSecond),
     );
     const reader = await MemberStateReader.begin(chunks, member, previousBackup);
     if (reader.appliedIndex >= appliedIndex) return reader;

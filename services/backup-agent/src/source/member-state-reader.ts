@@ -32,13 +32,16 @@ export class MemberStateReader implements Disposable {
    */
   bytesRead = 0;
   readonly #metadataChanges = new MetadataChanges();
+  /** The hash of the events of this state's last revision, by which the next backup checks that it continues this one. */
   readonly #endDigest: RevisionDigest;
   /**
    * The hash of the events at the previous backup's last revision. Set only if the member resends that
    * revision, so that the events can be compared with the backup.
    */
   readonly #overlapDigest: RevisionDigest | undefined;
+  /** The rows that were read only for the comparison with the previous backup, and are left out of the new backup. */
   readonly #skippedOverlap = { rows: 0, bytes: 0 };
+  /** The number of keys. For an incremental backup, the change in that number since the previous backup. */
   #keyCount = 0;
 
   private constructor(
@@ -48,9 +51,9 @@ export class MemberStateReader implements Disposable {
     private readonly source: StateChunks,
     private readonly previousBackup: PreviousBackupEnd | undefined,
   ) {
-    const state = new StatePosition();
-    state.add(firstChunk.columns);
-    const { position } = state;
+    const positionReader = new StatePosition();
+    positionReader.add(firstChunk.columns);
+    const { position } = positionReader;
     this.revision = position.revision;
     this.compactRevision = position.compactRevision;
     this.appliedIndex = position.index;
@@ -58,9 +61,9 @@ export class MemberStateReader implements Disposable {
     this.storedBytes = storedBytes;
     this.#endDigest = new RevisionDigest(this.revision);
     if (previousBackup?.endDigest === undefined) return;
-    const hasOverlap =
+    const resendsPreviousRevision =
       this.compactRevision <= previousBackup.revision && previousBackup.revision <= this.revision;
-    this.#overlapDigest = hasOverlap ? new RevisionDigest(previousBackup.revision) : undefined;
+    this.#overlapDigest = resendsPreviousRevision ? new RevisionDigest(previousBackup.revision) : undefined;
   }
 
   /**
@@ -192,9 +195,9 @@ export class MemberStateReader implements Disposable {
 
   #withoutOverlap({ columns, encoded }: StateChunk): Uint8Array {
     const { previousBackup } = this;
-    const events = columns.find(({ column }) => column === "event");
-    if (previousBackup === undefined || events === undefined) return encoded;
-    const { column, keys, values } = events;
+    const eventRows = columns.find(({ column }) => column === "event");
+    if (previousBackup === undefined || eventRows === undefined) return encoded;
+    const { column, keys, values } = eventRows;
     const firstNewEventIndex = keys.findIndex((key, index) =>
       hasEventAfter(previousBackup.revision, key, values[index]!),
     );
@@ -208,6 +211,6 @@ export class MemberStateReader implements Disposable {
       keys: keys.slice(overlapRowCount),
       values: values.slice(overlapRowCount),
     };
-    return encodeSnapshotRows(columns.map((rows) => (rows === events ? newRows : rows)));
+    return encodeSnapshotRows(columns.map((rows) => (rows === eventRows ? newRows : rows)));
   }
 }

@@ -23,19 +23,18 @@ export interface ApiCallsOptions {
 export interface ApiCallsDependencies {
   readonly clock: Clock;
   readonly tracker: LeaderTracker;
+  /** The newest revision that a client of this gateway has seen. */
   readonly newestSeen: { readonly revision: number };
   readonly tracer: Tracer;
+  /** Delivers large responses, which are fetched from a member in parts. */
   readonly largeResponses: LargeResponseDelivery;
   readonly listener?: CallListener;
 }
 
-/**
- * The size of the envelope that etcd adds to a request before it checks the size limit. The gateway adds the
- * same size, so that both reject the same requests.
- */
+/** The bytes that etcd adds to a request, by wrapping it for Raft, before it checks the size limit. The gateway adds the same number, so that both reject the same requests. */
 export const PROPOSAL_OVERHEAD_BYTES = 24;
 
-const NOTHING_TO_ABANDON: Abandonable = { abandon: () => undefined };
+const NOTHING_TO_CANCEL: Abandonable = { abandon: () => undefined };
 
 /**
  * Turns the requests of all API services into calls that the gateway can route. Runs the common checks, and
@@ -61,7 +60,7 @@ export class ApiCalls {
   ): Abandonable | undefined {
     if (failIfNoLeader(context, this.dependencies.tracker, done)) return undefined;
     try {
-      const callOrFailureCode = start() ?? NOTHING_TO_ABANDON;
+      const callOrFailureCode = start() ?? NOTHING_TO_CANCEL;
       return typeof callOrFailureCode === "string" ? fail(done, callOrFailureCode) : callOrFailureCode;
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
@@ -85,9 +84,9 @@ export class ApiCalls {
     };
     const startedAt = this.dependencies.clock.now();
     const deadline = startedAt + Math.min(context.timeoutMs, this.options.requestTimeoutMs);
-    const { caller, certifiedName, stamp } = context;
-    const address = context.client?.address;
-    const service = context.client?.service;
+    const { caller, certifiedName: certificateName, stamp: orderingStamp } = context;
+    const clientAddress = context.client?.address;
+    const clientService = context.client?.service;
     const { listener } = this.dependencies;
     const callFields = {
       kind,
@@ -97,10 +96,10 @@ export class ApiCalls {
       startedAt,
       deadline,
       caller,
-      certifiedName,
-      address,
-      service,
-      stamp,
+      certifiedName: certificateName,
+      address: clientAddress,
+      service: clientService,
+      stamp: orderingStamp,
       listener,
       done,
     };
@@ -129,27 +128,26 @@ export class ApiCalls {
    */
   #createTraced<K extends CallKind>(fields: RoutedCallFields<K>, requestTrace: CallTrace): RoutedCall<K> {
     const { listener, tracer } = this.dependencies;
-    const name = SPAN_NAMES[fields.kind];
-    const stepSpan = name === requestTrace.name ? undefined : tracer.startSpan(name, requestTrace.context);
-    const { context } = stepSpan ?? requestTrace;
+    const spanName = SPAN_NAMES[fields.kind];
+    const stepSpan = spanName === requestTrace.name ? undefined : tracer.startSpan(spanName, requestTrace.context);
+    const { context: traceContext } = stepSpan ?? requestTrace;
     const call = new RoutedCall({
       ...fields,
-      traceContext: context,
+      traceContext,
       listener: {
         valuesRewritten: (write, values) => listener?.valuesRewritten?.(write, values),
         ended: (endedCall, outcome) => {
-          // Members record a batch of calls in only one call's trace. The traces of the other calls in the
-          // batch get a link to that trace.
-          const batchContext = endedCall.attempt?.trace ?? context;
-          if (batchContext !== context)
-            tracer.startSpan("shared batch", context, undefined, { links: [batchContext] })?.end();
+          // Calls are sent to a member in batches, and the member adds its spans to the trace of only one call in the batch. Every other traced call in the batch gets a link to that trace.
+          const batchContext = endedCall.attempt?.trace ?? traceContext;
+          if (batchContext !== traceContext)
+            tracer.startSpan("shared batch", traceContext, undefined, { links: [batchContext] })?.end();
           if (outcome?.kind === "failed") stepSpan?.fail(outcome.failure.code);
           stepSpan?.end();
           listener?.ended(endedCall, outcome);
         },
       },
     });
-    call.writerTrace = context;
+    call.writerTrace = traceContext;
     return call;
   }
 }

@@ -18,12 +18,15 @@ export interface AuthApiDependencies {
   readonly clock: Clock;
   readonly wallClock: () => number;
   readonly proposer: ActorRef<WriteCall>;
+  /** The gateway's cached copy of the users and roles. */
   readonly view: AuthView;
   readonly tokens: TokenProvider;
   readonly passwords: PasswordHasher;
   /** Returns 32 random bytes in hexadecimal. */
   readonly randomTokenKey: () => string;
+  /** Counts failed logins, in order to rate-limit them. */
   readonly attempts: LoginAttempts;
+  /** Called when a request is refused because of a limit. */
   readonly limitReached: LimitListener;
 }
 
@@ -38,10 +41,7 @@ const ROOT_PERMISSION: KeyPermission = {
   rangeEnd: Uint8Array.of(0),
 };
 
-/**
- * The auth changes that can invalidate a caller's login. The `Status` call learns of such changes from the
- * member that it queries, so the response to the change is delayed until all members have applied the change.
- */
+/** The auth changes that can invalidate a caller's login. The response to such a change is delayed until all members have applied it. The reason is that the `Status` call checks logins against whichever member it queries. */
 const LOGIN_INVALIDATING_ACTIONS: ReadonlySet<AuthCommand["action"]> = new Set([
   "enable",
   "user-delete",
@@ -129,20 +129,20 @@ export class AuthApi {
 
   readonly replaceTokenKey: ApiMethod = (_bytes, context, done) =>
     this.dependencies.calls.runChecked(context, done, () => {
-      const { view, randomTokenKey } = this.dependencies;
-      view.current((result) => {
-        if ("code" in result) return done({ kind: "failed", failure: result });
-        if (!result.access.state.isEnabled) return fail(done, "auth-not-enabled");
+      const { view: authView, randomTokenKey } = this.dependencies;
+      authView.current((authStateOrFailure) => {
+        if ("code" in authStateOrFailure) return done({ kind: "failed", failure: authStateOrFailure });
+        if (!authStateOrFailure.access.state.isEnabled) return fail(done, "auth-not-enabled");
         this.#propose({ action: "set-token-key", tokenKey: randomTokenKey(), replaces: true }, context, done);
       });
     });
 
   readonly logOut: ApiMethod = (_bytes, context, done) =>
     this.dependencies.calls.runChecked(context, done, () => {
-      const { view, tokens } = this.dependencies;
-      view.currentOrKnown((result) => {
-        if ("code" in result) return done({ kind: "failed", failure: result });
-        const { state } = result.access;
+      const { view: authView, tokens } = this.dependencies;
+      authView.currentOrKnown((authStateOrFailure) => {
+        if ("code" in authStateOrFailure) return done({ kind: "failed", failure: authStateOrFailure });
+        const { state } = authStateOrFailure.access;
         const { token = "" } = context;
         const user = tokens.callerOf(state, token)?.user;
         if (user !== undefined) context.observer?.identified(user);
@@ -161,14 +161,14 @@ export class AuthApi {
         etcdserverpb.AuthenticateRequest,
         bytes,
       );
-      const { view, passwords, attempts, limitReached, clock } = this.dependencies;
+      const { view: authView, passwords, attempts: loginAttempts, limitReached, clock } = this.dependencies;
       const clientHost = hostOf(context);
       const deadline = clock.now() + context.timeoutMs;
       let isAbandoned = false;
       // The rate limit for failed logins is checked on arrival, and again before and after the password
       // comparison. With only the first check, many concurrent login attempts would all pass.
       const rejectIfRateLimited = (): boolean => {
-        const waitMs = attempts.waitMs(name, clientHost);
+        const waitMs = loginAttempts.waitMs(name, clientHost);
         if (waitMs === 0) return false;
         limitReached("login-attempts");
         done({ kind: "failed", failure: tooManyRequests(waitMs) });
@@ -181,9 +181,9 @@ export class AuthApi {
         return false;
       };
       if (rejectIfRateLimited()) return undefined;
-      const verifyPassword = (result: AuthSnapshot | RequestFailure, isAuthStateCurrent = true): void => {
-        if ("code" in result) return done({ kind: "failed", failure: result });
-        const { state } = result.access;
+      const verifyPassword = (authStateOrFailure: AuthSnapshot | RequestFailure, isAuthStateCurrent = true): void => {
+        if ("code" in authStateOrFailure) return done({ kind: "failed", failure: authStateOrFailure });
+        const { state } = authStateOrFailure.access;
         if (!state.isEnabled) return fail(done, "auth-not-enabled");
         const user = state.users.get(name);
         if (user?.noPassword === true) return fail(done, "no-password-user");
@@ -192,20 +192,20 @@ export class AuthApi {
         const isQueued = passwords.compare(comparison, (isMatch) => {
           if (rejectIfRateLimited()) return;
           if (isMatch && hash === user?.passwordHash) {
-            if (isAuthStateCurrent) return this.#issueToken(result, user, context, done);
+            if (isAuthStateCurrent) return this.#issueToken(authStateOrFailure, user, context, done);
             const response = {
-              header: result.header,
+              header: authStateOrFailure.header,
               token: healthToken(state, user, this.dependencies.wallClock()),
             };
             return done({ kind: "ok", bytes: etcdserverpb.AuthenticateResponse.encode(response).finish() });
           }
-          attempts.recordFailure(name, clientHost);
+          loginAttempts.recordFailure(name, clientHost);
           fail(done, "authentication-failed");
         });
         if (!isQueued) this.#rejectQueueFull(done);
       };
-      if (context.token !== HEALTH_IS_ENOUGH) view.current(verifyPassword);
-      else view.currentOrKnown(verifyPassword);
+      if (context.token !== HEALTH_IS_ENOUGH) authView.current(verifyPassword);
+      else authView.currentOrKnown(verifyPassword);
       return { abandon: () => void (isAbandoned = true) };
     });
 
@@ -259,31 +259,26 @@ export class AuthApi {
     return (bytes, context, done) =>
       this.dependencies.calls.runChecked(context, done, () => {
         const request = decodeMessage("the request", type, bytes);
-        this.dependencies.view.current((result) => {
-          if ("code" in result) return done({ kind: "failed", failure: result });
-          const fields = toFields(request, result);
-          if (typeof fields === "string") return fail(done, fields);
-          const response = { ...fields, header: result.header } as Response;
+        this.dependencies.view.current((authStateOrFailure) => {
+          if ("code" in authStateOrFailure) return done({ kind: "failed", failure: authStateOrFailure });
+          const responseFields = toFields(request, authStateOrFailure);
+          if (typeof responseFields === "string") return fail(done, responseFields);
+          const response = { ...responseFields, header: authStateOrFailure.header } as Response;
           done({ kind: "ok", bytes: responseType.encode(response).finish() });
         });
       });
   }
 
-  /**
-   * Issues an auth token. A restored cluster has no key for signing tokens yet, because its members must
-   * start with identical states and so can't each generate a random key. The first login then sets a key
-   * through the Raft log.
-   */
+  /** Issues an auth token. If the cluster has no key for signing tokens yet, a key is first set through the Raft log. A restored cluster has no such key: its members must start with identical states, so they can't each generate a random key. */
   #issueToken(
     { access, header }: AuthSnapshot,
     user: User,
     context: CallContext,
     done: ResponseCallback,
   ): void {
-    const { view, tokens, randomTokenKey } = this.dependencies;
+    const { view: authView, tokens, randomTokenKey } = this.dependencies;
     if (access.state.tokenKey !== "") {
-      // Detects a login of the web UI, which gets a session token. A session token must stay invalid after a
-      // logout, even if all gateways restart.
+      // Detects a login from the web UI: it comes over HTTP, with the special token `HEALTH_IS_ENOUGH`. Such a login gets a session token, which must stay invalid after a logout even if all gateways restart.
       const isSession = context.token === HEALTH_IS_ENOUGH && context.client?.protocol === "http";
       const tokenOrFailureCode = tokens.issue(access.state, user, { isSession });
       if (typeof tokenOrFailureCode === "string") return fail(done, tokenOrFailureCode);
@@ -295,28 +290,28 @@ export class AuthApi {
     const command = { action: "set-token-key", tokenKey: randomTokenKey(), replaces: false } as const;
     this.#propose(command, { ...context, caller: SYSTEM_CALLER }, (outcome) => {
       if (outcome.kind === "failed") return done(outcome);
-      view.current((result) => {
-        if ("code" in result) return done({ kind: "failed", failure: result });
-        const { isEnabled, users } = result.access.state;
+      authView.current((authStateOrFailure) => {
+        if ("code" in authStateOrFailure) return done({ kind: "failed", failure: authStateOrFailure });
+        const { isEnabled, users } = authStateOrFailure.access.state;
         if (!isEnabled) return fail(done, "auth-not-enabled");
         // The password may have changed meanwhile.
         if (users.get(user.name)?.since !== user.since) return fail(done, "authentication-failed");
-        this.#issueToken(result, user, context, done);
+        this.#issueToken(authStateOrFailure, user, context, done);
       });
     });
   }
 
   /** Proposes a change of users or roles. The change is made even if its caller has disconnected. */
   #propose(command: AuthCommand, context: CallContext, done: ResponseCallback): void {
-    const { calls, proposer, view } = this.dependencies;
+    const { calls, proposer, view: authView } = this.dependencies;
     calls.send(proposer, "auth", encodeAuthCommand(command), context, (outcome) => {
       if (outcome.kind === "failed") return done(outcome);
       const bytes = new Uint8Array(outcome.bytes);
       // Refreshes the gateway's cached auth state before responding, so that the caller's next request sees
       // the change.
-      view.current(() => {
+      authView.current(() => {
         const respond = (): void => done({ kind: "ok", bytes });
-        if (LOGIN_INVALIDATING_ACTIONS.has(command.action)) view.whenAllApplied(respond);
+        if (LOGIN_INVALIDATING_ACTIONS.has(command.action)) authView.whenAllApplied(respond);
         else respond();
       });
     });

@@ -20,9 +20,9 @@ export class HealthService {
    */
   stop(): void {
     this.#isServing = false;
-    for (const watcher of this.#watchStreams) {
-      watcher.send(this.#currentStatus());
-      watcher.end();
+    for (const stream of this.#watchStreams) {
+      stream.send(this.#currentStatus());
+      stream.end();
     }
     this.#watchStreams.clear();
   }

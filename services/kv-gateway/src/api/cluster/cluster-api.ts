@@ -47,17 +47,17 @@ export class ClusterApi {
     return undefined;
   };
 
-  #queryNextCandidate(search: MemberListQueryState, done: (outcome: CallOutcome) => void): void {
-    const remainingMs = search.deadline - this.clock.now();
-    const member = search.candidates[search.attempt % Math.max(1, search.candidates.length)];
+  #queryNextCandidate(queryState: MemberListQueryState, done: (outcome: CallOutcome) => void): void {
+    const remainingMs = queryState.deadline - this.clock.now();
+    const member = queryState.candidates[queryState.attempt % Math.max(1, queryState.candidates.length)];
     if (remainingMs <= 0 || member === undefined) return fail(done, "timeout");
     const timeoutMs = Math.max(1, Math.min(remainingMs, NODE_TIMEOUT_MS));
     // After all candidates have been tried once, the next attempt is delayed, so that immediate refusals
     // don't cause a busy loop.
-    const nextSearch = { ...search, attempt: search.attempt + 1 };
-    const pauseMs = nextSearch.attempt % search.candidates.length === 0 ? Math.min(200, remainingMs) : 0;
+    const nextQueryState = { ...queryState, attempt: queryState.attempt + 1 };
+    const pauseMs = nextQueryState.attempt % queryState.candidates.length === 0 ? Math.min(200, remainingMs) : 0;
     const tryNext = (): void =>
-      void this.clock.setTimer(pauseMs, () => this.#queryNextCandidate(nextSearch, done));
+      void this.clock.setTimer(pauseMs, () => this.#queryNextCandidate(nextQueryState, done));
     const queryStatus = (): void =>
       this.queries.status(member, timeoutMs, (status) => {
         // Tries the next member if this member didn't respond, or has just started and doesn't know the
@@ -66,8 +66,8 @@ export class ClusterApi {
         else done({ kind: "ok", bytes: this.#encodeMemberList(status) });
       });
     // For a linearizable list, a read barrier first makes the member apply all acknowledged changes.
-    if (!search.linearizable) queryStatus();
-    else this.queries.readBarrier(member, timeoutMs, (confirmed) => (confirmed ? queryStatus() : tryNext()));
+    if (!queryState.linearizable) queryStatus();
+    else this.queries.readBarrier(member, timeoutMs, (isConfirmedByQuorum) => (isConfirmedByQuorum ? queryStatus() : tryNext()));
   }
 
   #encodeMemberList(status: NodeStatus): Uint8Array {
@@ -77,6 +77,7 @@ export class ClusterApi {
 }
 
 interface MemberListQueryState {
+  /** The members to ask for the list, in the order in which they are tried. */
   readonly candidates: readonly MemberId[];
   readonly attempt: number;
   readonly deadline: number;

@@ -99,15 +99,12 @@ export class MembershipApi {
       );
     });
 
-  /**
-   * Transfers the leadership. As in etcd, the call must go to the leader: a gateway that represents a member
-   * refuses the call unless that member is the leader.
-   */
+  /** Transfers the leadership. As in etcd, the call must go to the leader. So a gateway that has a home member (the member that it stands for) refuses the call unless that member is the leader. */
   readonly moveLeader: ApiMethod = (bytes, context, done) => {
     const { homeMember } = this.directory;
-    const limits = this.#requestLimits(context);
+    const requestLimits = this.#requestLimits(context);
     const limitsWithRequiredLeader =
-      homeMember === undefined ? limits : { ...limits, requiredLeader: homeMember };
+      homeMember === undefined ? requestLimits : { ...requestLimits, requiredLeader: homeMember };
     return this.#moveLeader(bytes, limitsWithRequiredLeader, context, done);
   };
 

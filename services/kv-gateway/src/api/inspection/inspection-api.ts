@@ -41,6 +41,7 @@ import { UsageGrowth } from "./usage-growth";
 
 export interface InspectionApiDependencies {
   readonly clusterName: string;
+  /** Returns the cluster's identity, with those of the clusters that it replaces. */
   readonly lineage: () => LeaderNotice["lineage"];
   readonly transport: Pick<Transport, "status" | "broker">;
   readonly queries: NodeQueries;
@@ -48,6 +49,7 @@ export interface InspectionApiDependencies {
   readonly maintenance: Pick<MaintenanceApi, "sendQuery">;
   readonly users: Pick<AuthView, "access">;
   readonly quotas: Pick<QuotaSampler, "mostUtilized">;
+  /** Tests whether watches work. Passes the reason to `done` if they don't. */
   readonly probeWatches: (done: (fault: string | undefined) => void) => void;
   readonly login: Pick<Authenticator, "identify">;
   readonly clock: Clock;
@@ -59,8 +61,9 @@ const { EventsRequest, OverviewRequest, RevisionTimesRequest, UsageRequest, Repo
  * A member that takes longer than this to respond counts as down. The web UI polls twice a second, so it
  * shows a failed member within two seconds.
  */
-const MEMBER_TIMEOUT_MS = 1000;
+const MEMBER_STATUS_TIMEOUT_MS = 1000;
 const QUEUE_COUNT_TIMEOUT_MS = 5000;
+/** The last job counts of the work queues are kept through this many failed counts in a row, and then dropped. */
 const QUEUE_COUNT_FAILURES_MAX = 12;
 /**
  * The lowest possible key, a single zero byte. As a `range_end` it means that the range has no upper bound.
@@ -102,7 +105,7 @@ export class InspectionApi {
     const isRoot = access !== undefined && access.checkRoot(caller) === undefined;
     this.#pendingOverview ??= this.#collectOverview().finally(() => (this.#pendingOverview = undefined));
     this.#pendingOverview.then(
-      ({ details, ...basics }) => done(toJsonOutcome(isRoot && details ? { ...basics, details } : basics)),
+      ({ details, ...publicOverview }) => done(toJsonOutcome(isRoot && details ? { ...publicOverview, details } : publicOverview)),
       (error: unknown) => done(toJsonOutcome(unreadableResponseFailure(error))),
     );
     return undefined;
@@ -145,10 +148,10 @@ export class InspectionApi {
     const request = decodeUsageRequest(bytes);
     const { prefix } = request;
     const range = { key: prefix.length === 0 ? ZERO_KEY : prefix, rangeEnd: afterPrefix(prefix) ?? ZERO_KEY };
-    this.dependencies.login.identify(context, "current", (loggedIn) => {
-      if ("code" in loggedIn) return done(toJsonOutcome(loggedIn));
-      const refusal = loggedIn.access.checkRead(loggedIn.caller, range);
-      if (refusal !== undefined) return done(toJsonOutcome(definiteFailure(refusal.code)));
+    this.dependencies.login.identify(context, "current", (loginOrFailure) => {
+      if ("code" in loginOrFailure) return done(toJsonOutcome(loginOrFailure));
+      const permissionError = loginOrFailure.access.checkRead(loginOrFailure.caller, range);
+      if (permissionError !== undefined) return done(toJsonOutcome(definiteFailure(permissionError.code)));
       this.measureUsage(request, context.timeoutMs, (result) => done(toJsonOutcome(result)));
     });
     return undefined;
@@ -179,10 +182,7 @@ export class InspectionApi {
     });
   }
 
-  /**
-   * Queries a member for the job counts of the work queues. The last counts are kept through a short failure,
-   * because a gap would reset the timers of alerts.
-   */
+  /** Queries a member for the job counts of the work queues. If the query fails only a few times in a row, the last counts are kept. A gap in the metrics would reset the timers of alerts. */
   async countQueues(): Promise<void> {
     const { maintenance, wallClock } = this.dependencies;
     const outcome = await new Promise<CallOutcome>((resolve) =>
@@ -197,8 +197,8 @@ export class InspectionApi {
     if (outcome.kind !== "ok" && this.#consecutiveQueueCountFailures <= QUEUE_COUNT_FAILURES_MAX) return;
     const queues = outcome.kind === "ok" ? (JSON.parse(decodeUtf8(outcome.bytes)) as CountedQueue[]) : [];
     const revisions = queues.flatMap(({ readyRevision }) => readyRevision ?? []);
-    const times = revisions.length === 0 ? [] : mergeRevisionTimes(await this.#queryTimelines({ revisions }));
-    this.queues = queues.map((queue) => withOldestJobAge(queue, times, wallClock()));
+    const revisionTimes = revisions.length === 0 ? [] : mergeRevisionTimes(await this.#queryTimelines({ revisions }));
+    this.queues = queues.map((queue) => withOldestJobAge(queue, revisionTimes, wallClock()));
   }
 
   #respondFromTimelines(
@@ -217,7 +217,7 @@ export class InspectionApi {
   async #queryTimelines(query: TimelineQuery): Promise<StatusWithTimeline[]> {
     const { directory, queries } = this.dependencies;
     const queryMember = (member: MemberId): Promise<StatusWithTimeline | undefined> =>
-      new Promise((resolve) => queries.timeline(member, query, MEMBER_TIMEOUT_MS, resolve));
+      new Promise((resolve) => queries.timeline(member, query, MEMBER_STATUS_TIMEOUT_MS, resolve));
     return (await Promise.all([...directory.all].map(queryMember))).filter((status) => status !== undefined);
   }
 
@@ -231,13 +231,12 @@ export class InspectionApi {
       this.#members.map(({ id }) => id).filter((id) => !knownMemberIds.has(id)),
     );
     const overview = buildOverview(this.#members, [...statuses, ...newMemberStatuses], wallClock());
-    // If no member responds, the watch probe must fail too. That is not the fault of a watch fan-out, so no
-    // watch fault is reported.
+    // If no member responds, the test of the watches necessarily fails too. That is not the fault of a watch fan-out, so no watch fault is reported.
     const watchFault = statuses.length === 0 ? undefined : await watchProbeResult;
     const members = this.#lastSeenServices.addUnresponsiveSince(overview.members, overview.time);
     const reports = [...statuses, ...newMemberStatuses].flatMap((status) => status.notes);
     const services = this.#lastSeenServices.services(reports, members, overview.time);
-    const activity = this.#lastSeenServices.activity(reports, overview.time);
+    const gatewayActivity = this.#lastSeenServices.activity(reports, overview.time);
     const queues = this.queues.length === 0 ? undefined : this.queues;
     const isWithoutBroker = transport.status !== "connected" || undefined;
     this.#lastKnownBroker = transport.broker?.() ?? this.#lastKnownBroker;
@@ -251,7 +250,7 @@ export class InspectionApi {
       quotas: quotas.mostUtilized,
       queues,
       services,
-      activity,
+      activity: gatewayActivity,
       lostBroker,
     };
     const lineage = summarizeLineage(this.dependencies.lineage());
@@ -268,7 +267,7 @@ export class InspectionApi {
 
   async #queryStatuses(members: readonly MemberId[]): Promise<StatusWithReports[]> {
     const queryMember = (member: MemberId): Promise<StatusWithReports | undefined> =>
-      new Promise((resolve) => this.dependencies.queries.statusReports(member, MEMBER_TIMEOUT_MS, resolve));
+      new Promise((resolve) => this.dependencies.queries.statusReports(member, MEMBER_STATUS_TIMEOUT_MS, resolve));
     return (await Promise.all(members.map(queryMember))).filter((status) => status !== undefined);
   }
 }

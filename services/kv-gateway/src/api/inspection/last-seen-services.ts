@@ -31,9 +31,11 @@ const UNRESPONSIVE_AFTER_MS: Readonly<Record<ServiceOverview["kind"], number>> =
  * list after this time, because it may have been stopped on purpose.
  */
 const FORGET_SERVICE_AFTER_MS = 10 * 60_000;
+/** The maximum number of services that are still listed although their status reports have vanished. */
 const MISSING_SERVICES_MAX = 256;
+/** The maximum number of exited gateways whose activity statistics are kept. */
 const EXITED_GATEWAY_REPORTS_MAX = 16;
-/** If two overviews are further apart than this, a member may have been up and down again between them. */
+/** If two overviews are further apart than this, the remembered times since which members are unresponsive are discarded. A member may have been up and down again between the two overviews. */
 const OVERVIEW_GAP_MS_MAX = 60_000;
 
 /** A service, and when it was last seen. */
@@ -54,22 +56,22 @@ interface SeenService {
  */
 export class LastSeenServices {
   #services = new Map<string, SeenService>();
-  #unresponsiveSince = new Map<string, number>();
+  #unresponsiveSinceByMember = new Map<string, number>();
   #activityByGateway = new Map<string, { readonly activity: Activity; readonly at: number }>();
   #lastOverviewAt = -Infinity;
 
-  /** Adds `silentSince` to each unresponsive member for which the leader has reported no time. */
-  addUnresponsiveSince(members: readonly MemberOverview[], time: number): MemberOverview[] {
+  /** Sets `silentSince`, the time since which a member has been unresponsive. If the leader has reported no such time, the time of the first overview that found the member unresponsive is used. */
+  addUnresponsiveSince(members: readonly MemberOverview[], now: number): MemberOverview[] {
     const previousUnresponsiveSince =
-      time - this.#lastOverviewAt <= OVERVIEW_GAP_MS_MAX ? this.#unresponsiveSince : undefined;
+      now - this.#lastOverviewAt <= OVERVIEW_GAP_MS_MAX ? this.#unresponsiveSinceByMember : undefined;
     const unresponsive = members.filter(({ state }) => state === undefined);
-    this.#unresponsiveSince = new Map(
-      unresponsive.map(({ id }) => [id, previousUnresponsiveSince?.get(id) ?? time]),
+    this.#unresponsiveSinceByMember = new Map(
+      unresponsive.map(({ id }) => [id, previousUnresponsiveSince?.get(id) ?? now]),
     );
-    this.#lastOverviewAt = time;
+    this.#lastOverviewAt = now;
     return members.map((member) => ({
       ...member,
-      silentSince: member.silentSince ?? this.#unresponsiveSince.get(member.id),
+      silentSince: member.silentSince ?? this.#unresponsiveSinceByMember.get(member.id),
     }));
   }
 
@@ -77,24 +79,24 @@ export class LastSeenServices {
    * Adds up the activity statistics of all gateways, including gateways that have exited. Otherwise a
    * gateway's crash would remove its data from the very charts that explain the crash.
    */
-  activity(statusReports: readonly StatusReportWithAge[], time: number): Activity {
+  activity(statusReports: readonly StatusReportWithAge[], now: number): Activity {
     const currentGatewayReports = parseNewestReports("gateway", statusReports);
-    const reports = new Map(
+    const currentActivityByGateway = new Map(
       currentGatewayReports.map(
         ({ name, process, activity, ageSeconds }) =>
           [
             [name, process.host, process.startedAt].join(),
-            { activity, at: time - 1000 * ageSeconds },
+            { activity, at: now - 1000 * ageSeconds },
           ] as const,
       ),
     );
     const exitedGateways = [...this.#activityByGateway]
-      .filter(([id, { at }]) => !reports.has(id) && time - at <= 1000 * ACTIVITY_HISTORY_SECONDS)
+      .filter(([id, { at }]) => !currentActivityByGateway.has(id) && now - at <= 1000 * ACTIVITY_HISTORY_SECONDS)
       .slice(0, EXITED_GATEWAY_REPORTS_MAX);
-    this.#activityByGateway = new Map([...reports, ...exitedGateways]);
+    this.#activityByGateway = new Map([...currentActivityByGateway, ...exitedGateways]);
     const exitedGatewayReports = exitedGateways.map(([, { activity, at }]) => ({
       activity,
-      ageSeconds: Math.floor(time / 1000) - Math.floor(at / 1000),
+      ageSeconds: Math.floor(now / 1000) - Math.floor(at / 1000),
     }));
     return mergeActivity([...currentGatewayReports, ...exitedGatewayReports]);
   }
@@ -105,20 +107,20 @@ export class LastSeenServices {
   services(
     reports: readonly StatusReportWithAge[],
     members: readonly MemberOverview[],
-    time: number,
+    now: number,
   ): ServiceOverview[] {
     const separateServices = new SeparateServices(reports);
     const reportedServices = listReportedServices(
       separateServices.currentReports,
       separateServices.running,
-      time,
+      now,
     );
-    const lacksPresence = (seen: SeenService): boolean =>
+    const sendsNoHeartbeat = (seen: SeenService): boolean =>
       !separateServices.all.some((presence) => isPresenceOfService(presence, seen));
     const latestInstances = reportedServices.filter(
       (each) => !reportedServices.some((other) => isRestartOf(other, each)),
     );
-    const withoutPresence = latestInstances.filter(lacksPresence);
+    const servicesWithoutHeartbeat = latestInstances.filter(sendsNoHeartbeat);
     // The services that run inside a member send their status reports to that member. So their reports
     // disappear when the member goes down.
     const downMemberNames = new Set(
@@ -126,22 +128,22 @@ export class LastSeenServices {
     );
     const currentServiceKeys = new Set(latestInstances.map(({ service }) => serviceKey(service)));
     const missingServices = [...this.#services.values()]
-      .filter(lacksPresence)
+      .filter(sendsNoHeartbeat)
       .filter(
         ({ service, lastSeenAt }) =>
-          time - lastSeenAt < FORGET_SERVICE_AFTER_MS && !currentServiceKeys.has(serviceKey(service)),
+          now - lastSeenAt < FORGET_SERVICE_AFTER_MS && !currentServiceKeys.has(serviceKey(service)),
       );
-    const trackedServices = [...withoutPresence, ...missingServices.slice(0, MISSING_SERVICES_MAX)];
+    const trackedServices = [...servicesWithoutHeartbeat, ...missingServices.slice(0, MISSING_SERVICES_MAX)];
     this.#services = new Map(trackedServices.map((each) => [serviceKey(each.service), each]));
-    const kinds = Object.keys(UNRESPONSIVE_AFTER_MS);
+    const kindsInDisplayOrder = Object.keys(UNRESPONSIVE_AFTER_MS);
     const trackedOverviews = trackedServices.map((seen) => {
       const { service, lastSeenAt } = seen;
       // A status report that is over a second old means that the service has stopped. Gateways are the
       // exception, because an idle gateway reports less often.
       const hasStopped =
-        missingServices.includes(seen) || (service.kind !== "gateway" && time - lastSeenAt > 1000);
+        missingServices.includes(seen) || (service.kind !== "gateway" && now - lastSeenAt > 1000);
       const isUnresponsive =
-        time - lastSeenAt > UNRESPONSIVE_AFTER_MS[service.kind] ||
+        now - lastSeenAt > UNRESPONSIVE_AFTER_MS[service.kind] ||
         (downMemberNames.has(service.name) && hasStopped);
       // A broker is reported only by the services that are connected to it. Without such reports it is
       // unknown whether the broker is down, so it is shown as unused.
@@ -153,16 +155,16 @@ export class LastSeenServices {
         return { ...service, work: "used by no service" };
       return isUnresponsive ? { ...service, work: "", silentSince: lastSeenAt } : service;
     });
-    const running = separateServices.running.map((presence) => ({
+    const runningOverviews = separateServices.running.map((presence) => ({
       ...toServiceOverview(presence),
       work: reportedServices.find((each) => isPresenceOfService(presence, each))?.service.work ?? "",
     }));
-    const dead = separateServices.dead.map((presence) => ({
+    const deadOverviews = separateServices.dead.map((presence) => ({
       ...toServiceOverview(presence),
-      silentSince: time - presence.ageMs,
+      silentSince: now - presence.ageMs,
     }));
-    return [...trackedOverviews, ...running, ...dead].sort(
-      (a, b) => kinds.indexOf(a.kind) - kinds.indexOf(b.kind) || a.name.localeCompare(b.name),
+    return [...trackedOverviews, ...runningOverviews, ...deadOverviews].sort(
+      (a, b) => kindsInDisplayOrder.indexOf(a.kind) - kindsInDisplayOrder.indexOf(b.kind) || a.name.localeCompare(b.name),
     );
   }
 }
@@ -208,25 +210,25 @@ function isPresenceOfService(presence: ServicePresence, { service, process }: Se
 /** Lists the gateways, fan-outs, brokers and backup agents that appear in the status reports. */
 function listReportedServices(
   reports: readonly StatusReportWithAge[],
-  running: readonly ServicePresence[],
-  time: number,
+  runningServiceHeartbeats: readonly ServicePresence[],
+  now: number,
 ): SeenService[] {
   const gateways = parseNewestReports("gateway", reports);
   const fanouts = parseNewestReports("fanout", reports);
-  const agents = parseNewestReports("backups", reports).slice(0, 1);
+  const newestAgentReports = parseNewestReports("backups", reports).slice(0, 1);
   const machineReports = reports.flatMap((report) => parseNewestReports("machine", [report]));
   const toSeenService = (
     { ageSeconds, process }: { readonly ageSeconds: number; readonly process?: ProcessFacts | undefined },
     service: ServiceOverview,
   ): SeenService => ({
     service: { address: process?.host, version: process?.version, startedAt: process?.startedAt, ...service },
-    lastSeenAt: time - 1000 * ageSeconds,
+    lastSeenAt: now - 1000 * ageSeconds,
     process,
   });
-  const reportsWithoutPresence = [...gateways, ...fanouts, ...agents].filter(
-    ({ process }) => !running.some((each) => isSameProcess(each.process, process)),
+  const reportsOfServicesWithoutHeartbeat = [...gateways, ...fanouts, ...newestAgentReports].filter(
+    ({ process }) => !runningServiceHeartbeats.some((each) => isSameProcess(each.process, process)),
   );
-  const brokerConnections = [...machineReports, ...running, ...reportsWithoutPresence]
+  const brokerConnections = [...machineReports, ...runningServiceHeartbeats, ...reportsOfServicesWithoutHeartbeat]
     .flatMap(({ process, ageSeconds }) => (process.broker ? [{ ...process.broker, ageSeconds }] : []))
     .sort((a, b) => a.ageSeconds - b.ageSeconds);
   return [
@@ -253,19 +255,19 @@ function listReportedServices(
       const connectedServiceCount = connections.filter(
         (each) => 1000 * each.ageSeconds <= UNRESPONSIVE_AFTER_MS.broker,
       ).length;
-      const work = `used by ${formatCount(connectedServiceCount, "service")}`;
+      const usageText = `used by ${formatCount(connectedServiceCount, "service")}`;
       const service = {
         kind: "broker",
         name: brokerDisplayName(name),
         address,
         version,
-        work,
+        work: usageText,
       } as const;
       const isEmbeddedBroker =
         name !== service.name || gateways.some((each) => each.name === name && each.ownBrokerUrls);
       return { ...toSeenService({ ageSeconds }, service), isEmbeddedBroker };
     }),
-    ...agents.flatMap(({ active, standby = [], ageSeconds, process }) => [
+    ...newestAgentReports.flatMap(({ active, standby = [], ageSeconds, process }) => [
       ...(active
         ? [
             toSeenService(

@@ -8,16 +8,16 @@ import type { LeaderNotice } from "@quorate/wire";
  */
 export function summarizeLineage(lineage: LeaderNotice["lineage"]): LineageFacts | undefined {
   if (lineage === undefined) return undefined;
-  const { mark, origin, restoredIndex, ancestors } = lineage;
-  const [ancestor] = ancestors;
-  const recoverySource = ancestor?.fork && {
-    ...ancestor,
+  const { mark: clusterNonce, origin: restoreSource, restoredIndex, ancestors } = lineage;
+  const [directPredecessor] = ancestors;
+  const recoverySource = directPredecessor?.fork && {
+    ...directPredecessor,
     rollbacks: undefined,
-    revision: ancestor.fork.revision,
+    revision: directPredecessor.fork.revision,
   };
-  const source = origin ?? recoverySource;
-  if (source === undefined)
-    return { mark, hasUnknownSource: restoredIndex !== undefined || ancestor !== undefined };
-  const { clusterId, rollbacks, revision } = source;
-  return { mark, source: { clusterId: hexId(clusterId), mark: source.mark, rollbacks, revision } };
+  const sourceCluster = restoreSource ?? recoverySource;
+  if (sourceCluster === undefined)
+    return { mark: clusterNonce, hasUnknownSource: restoredIndex !== undefined || directPredecessor !== undefined };
+  const { clusterId, rollbacks, revision } = sourceCluster;
+  return { mark: clusterNonce, source: { clusterId: hexId(clusterId), mark: sourceCluster.mark, rollbacks, revision } };
 }

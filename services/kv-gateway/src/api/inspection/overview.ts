@@ -22,7 +22,7 @@ export function mostUpToDateStatus(statuses: readonly StatusWithReports[]): Stat
 export function buildOverview(
   members: readonly NodeMember[],
   statuses: readonly StatusWithReports[],
-  time: number,
+  now: number,
 ): Omit<Overview, "cluster" | "details"> & {
   readonly details: ReportedDetails & Pick<OverviewDetails, "credentials" | "reportedBackups">;
 } {
@@ -32,13 +32,13 @@ export function buildOverview(
   const spareMemberIds =
     parseNewestReports("machine", mostUpToDateStatus(statuses)?.notes ?? [])[0]?.spares ?? [];
   const {
-    absences = {},
-    silentMs = {},
-    standbys = {},
+    absences: absenceByMember = {},
+    silentMs: unresponsiveMsByMember = {},
+    standbys: standbyStateByMember = {},
   } = parseNewestReports("machine", leader?.notes ?? [])[0] ?? {};
   const memberOverviews = members.map(({ id, name, clientUrls, peerUrls, role, isStandby }) => {
     const status = statuses.find(({ memberId }) => memberId === id);
-    const unresponsiveMs = status ? undefined : silentMs[hexId(id)];
+    const unresponsiveMs = status ? undefined : unresponsiveMsByMember[hexId(id)];
     // If the member responded, take its site from its own report. Otherwise take it from the reports of the
     // other members.
     const [site] = (status ? [status] : statuses).flatMap(
@@ -52,30 +52,30 @@ export function buildOverview(
       peerUrls: peerUrls.filter((url) => /^(?:http|unix)/.test(url)),
       role: shownRole(role, id === leader?.memberId),
       ...(!hasVote({ role }) && spareMemberIds.includes(hexId(id)) && { isSpare: true }),
-      ...(isStandby === true && { isStandby, lag: standbys[hexId(id)]?.lag }),
+      ...(isStandby === true && { isStandby, lag: standbyStateByMember[hexId(id)]?.lag }),
       ...(site !== undefined && { site }),
       ...(name === "" && { isUnstarted: true }),
-      absence: absences[hexId(id)],
+      absence: absenceByMember[hexId(id)],
       state: status && toMemberState(status, highestCommitIndex),
-      silentSince: unresponsiveMs === undefined ? undefined : time - unresponsiveMs,
+      silentSince: unresponsiveMs === undefined ? undefined : now - unresponsiveMs,
     } as const;
   });
   const alarms = mostUpToDateStatus(statuses)?.alarms ?? [];
   const separateServices = new SeparateServices(statuses.flatMap(({ notes }) => notes));
   const memberCredentials = statuses.flatMap(({ memberId, notes }) => {
-    const owner = memberOverviews.find(({ id }) => id === hexId(memberId))?.name;
+    const memberName = memberOverviews.find(({ id }) => id === hexId(memberId))?.name;
     const { credentials = [] } = parseNewestReports("machine", notes)[0] ?? {};
-    return owner === undefined ? [] : credentials.map((credential) => ({ ...credential, owner }));
+    return memberName === undefined ? [] : credentials.map((credential) => ({ ...credential, owner: memberName }));
   });
   return {
-    time,
+    time: now,
     members: memberOverviews.sort(byName),
     alarms: alarms.map(({ type, memberId }) => ({ type: ALARM_NAMES[type], memberId: hexId(memberId) })),
     healing: leader?.healing,
     serviceCounts: countServices(separateServices),
     details: {
       ...toReportedDetails(separateServices.currentReports),
-      credentials: [...memberCredentials, ...separateServices.credentials(time)],
+      credentials: [...memberCredentials, ...separateServices.credentials(now)],
       reportedBackups: separateServices.backups,
     },
   };

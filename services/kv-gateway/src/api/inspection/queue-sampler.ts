@@ -35,15 +35,15 @@ export class QueueSampler {
  * due time, even if no worker has moved it to the ready state yet.
  */
 export function withOldestJobAge(
-  { readyRevision, dueTime = Infinity, ...jobCounts }: CountedQueue,
-  times: readonly RevisionTime[],
+  { readyRevision: oldestReadyJobRevision, dueTime = Infinity, ...jobCounts }: CountedQueue,
+  revisionTimes: readonly RevisionTime[],
   now: number,
 ): QueueFacts {
-  const readyTime =
-    readyRevision === undefined ? Infinity : times.find(({ revision }) => revision === readyRevision)?.latest;
-  if (readyTime === undefined && dueTime > now) return jobCounts;
+  const oldestReadyJobTime =
+    oldestReadyJobRevision === undefined ? Infinity : revisionTimes.find(({ revision }) => revision === oldestReadyJobRevision)?.latest;
+  if (oldestReadyJobTime === undefined && dueTime > now) return jobCounts;
   return {
     ...jobCounts,
-    oldestSeconds: Math.max(0, Math.round((now - Math.min(readyTime ?? Infinity, dueTime)) / 1000)),
+    oldestSeconds: Math.max(0, Math.round((now - Math.min(oldestReadyJobTime ?? Infinity, dueTime)) / 1000)),
   };
 }

@@ -15,10 +15,7 @@ const { QuotaListRequest, QuotaListResponse } = quorate.api.v1;
  * members stays constant, however many quotas exist.
  */
 const PAGE_PAUSE_MS = 1000;
-/**
- * While no quota exists and none is changed, the sampler waits this many pauses of `PAGE_PAUSE_MS` between
- * two samples.
- */
+/** While no quota exists, samples are taken less often: only after this many pauses of `PAGE_PAUSE_MS`. A change of the quotas ends the wait early. */
 const PAUSES_BETWEEN_IDLE_SAMPLES = 30;
 const SAMPLER_CONTEXT = {
   timeoutMs: Infinity,
@@ -29,12 +26,12 @@ const SAMPLER_CONTEXT = {
 
 /** Reads the usage of all quotas periodically, for overviews and metrics. */
 export class QuotaSampler {
-  /** The limits with the highest utilization in the last sample. */
+  /** The quota limits that were closest to being reached in the last sample. */
   mostUtilized: readonly QuotaGauge[] = [];
   /** The highest utilization, as a fraction, for each kind of limit. */
   peakUtilization: ReadonlyMap<string, number> = new Map();
   #remainingIdlePauses = 0;
-  #lastSeenChangeCount = 0;
+  #lastSeenQuotaChangeCount = 0;
   #timer: Timer | undefined;
   #isClosed = false;
 
@@ -58,18 +55,18 @@ export class QuotaSampler {
     this.#timer = setAlignedTimer(this.clock, PAGE_PAUSE_MS, () => {
       if (pauseCount > 1) return this.#scheduleNextSample(pauseCount - 1);
       this.#remainingIdlePauses -= 1;
-      if (this.#remainingIdlePauses > 0 && this.#lastSeenChangeCount === this.guard.changeCount)
+      if (this.#remainingIdlePauses > 0 && this.#lastSeenQuotaChangeCount === this.guard.changeCount)
         return this.#scheduleNextSample(1);
-      this.#lastSeenChangeCount = this.guard.changeCount;
+      this.#lastSeenQuotaChangeCount = this.guard.changeCount;
       this.#readQuotaPage(EMPTY_BYTES, [], 1);
     });
   }
 
   /** Reads the quotas page by page. After a failure, the last sample is kept. */
-  #readQuotaPage(from: Uint8Array, gauges: QuotaGauge[], pageCount: number): void {
+  #readQuotaPage(pageStart: Uint8Array, gauges: QuotaGauge[], pageCount: number): void {
     this.#remainingIdlePauses = 0;
     this.listQuotas(
-      QuotaListRequest.encode({ from, serializable: true }).finish(),
+      QuotaListRequest.encode({ from: pageStart, serializable: true }).finish(),
       SAMPLER_CONTEXT,
       (outcome) => {
         if (this.#isClosed) return;
@@ -77,10 +74,10 @@ export class QuotaSampler {
         if (page === undefined) return this.#scheduleNextSample(pageCount);
         pushAll(gauges, guardTelemetry("metrics", () => this.#toGauges(page.quotas)) ?? []);
         if (page.next.length > 0) return this.#readQuotaPage(copyBytes(page.next), gauges, pageCount + 1);
-        const sorted = sortByUtilization(gauges);
-        this.mostUtilized = sorted.slice(0, NAMES_MAX);
+        const gaugesByUtilization = sortByUtilization(gauges);
+        this.mostUtilized = gaugesByUtilization.slice(0, NAMES_MAX);
         this.peakUtilization = new Map(
-          sorted.toReversed().map(({ resource, used, limit }) => [resource, used / limit]),
+          gaugesByUtilization.toReversed().map(({ resource, used, limit }) => [resource, used / limit]),
         );
         if (gauges.length === 0) this.#remainingIdlePauses = PAUSES_BETWEEN_IDLE_SAMPLES;
         this.#scheduleNextSample(pageCount);
@@ -91,17 +88,17 @@ export class QuotaSampler {
   #toGauges(quotas: readonly quorate.api.v1.Quota.$Properties[]): QuotaGauge[] {
     const { rates, watchers } = this.guard;
     const watchersByUser = watchers.isActive ? watchers.used() : undefined;
-    return quotas.flatMap(({ use, ...definition }) => {
+    return quotas.flatMap(({ use: usage, ...definition }) => {
       const quota = quotaDefinitionFromWire(definition);
       const { prefix, user, limits } = quota;
       return toQuotaGauges(
         user === "" ? { kind: "prefix", name: keyText(prefix) } : { kind: "user", name: user },
         limits,
         {
-          bytes: saturatingNumber(use?.bytes ?? 0),
-          keys: saturatingNumber(use?.keys ?? 0),
-          historyBytes: saturatingNumber(use?.historyBytes ?? 0),
-          leases: saturatingNumber(use?.leases ?? 0),
+          bytes: saturatingNumber(usage?.bytes ?? 0),
+          keys: saturatingNumber(usage?.keys ?? 0),
+          historyBytes: saturatingNumber(usage?.historyBytes ?? 0),
+          leases: saturatingNumber(usage?.leases ?? 0),
           writeRate: limits.writeRate && rates.lastSecondUsage(quota, "writeRate"),
           requestRate: limits.requestRate && rates.lastSecondUsage(quota, "requestRate"),
           watchers: watchersByUser?.get(user) ?? 0,

@@ -22,17 +22,14 @@ export type ServicePresence = StatusReports["presence"] & {
 };
 
 const UNRESPONSIVE_AFTER_MS = 3.5 * PRESENCE_INTERVAL_MS;
-/**
- * How long a dead process is still reported after a process with another name has started. The new process
- * may replace the dead one, as in a Kubernetes Deployment, but it may also be an additional instance.
- */
+/** How long a dead process is still reported after a process with another name has started. The dead process isn't dropped at once, because the new process may be an additional instance instead of a replacement (as in a Kubernetes Deployment). */
 const REPORT_REPLACED_FOR_MS = 10 * 60_000;
 /**
  * The default service names. Unrelated processes share them, so an equal name doesn't show that one process
  * is a restart of another.
  */
 const DEFAULT_NAMES = ["kv-gateway", "watch-fanout", "backup-agent"];
-const SERVICE_KIND_BY_REPORT = { gateway: "gateway", fanout: "fan-out", backups: "backup agent" } as const;
+const SERVICE_KIND_BY_REPORT_KIND = { gateway: "gateway", fanout: "fan-out", backups: "backup agent" } as const;
 
 /**
  * The gateways, fan-outs and backup agents that run outside a member's process, as known from their presence
@@ -67,11 +64,11 @@ export class SeparateServices {
    */
   get currentReports(): StatusReportWithAge[] {
     return this.reports.filter((report) => {
-      if (!Object.hasOwn(SERVICE_KIND_BY_REPORT, report.kind)) return true;
-      const kind = report.kind as keyof typeof SERVICE_KIND_BY_REPORT;
+      if (!Object.hasOwn(SERVICE_KIND_BY_REPORT_KIND, report.kind)) return true;
+      const kind = report.kind as keyof typeof SERVICE_KIND_BY_REPORT_KIND;
       const { process } = parseNewestReports(kind, [report])[0]!;
       const presence = this.all.find(
-        (each) => each.kind === SERVICE_KIND_BY_REPORT[kind] && isSameProcess(each.process, process),
+        (each) => each.kind === SERVICE_KIND_BY_REPORT_KIND[kind] && isSameProcess(each.process, process),
       );
       return presence === undefined || isRunning(presence);
     });
@@ -82,10 +79,10 @@ export class SeparateServices {
    * that no longer run.
    */
   get backups(): BackupRecency | undefined {
-    const reports = this.all.flatMap(({ backups }) => backups ?? []);
-    if (reports.length === 0) return undefined;
-    const lastBackups = reports.flatMap(({ last }) => last ?? []);
-    const verifications = reports.flatMap(({ lastVerification }) => lastVerification ?? []);
+    const agentBackupReports = this.all.flatMap(({ backups }) => backups ?? []);
+    if (agentBackupReports.length === 0) return undefined;
+    const lastBackups = agentBackupReports.flatMap(({ last }) => last ?? []);
+    const verifications = agentBackupReports.flatMap(({ lastVerification }) => lastVerification ?? []);
     return {
       last: lastBackups.sort((a, b) => b.createdAt - a.createdAt)[0],
       lastVerification: verifications.sort((a, b) => b.at - a.at)[0],
@@ -96,10 +93,10 @@ export class SeparateServices {
    * Returns the credentials of the services. A dead service's credential is included only if it had expired
    * when the service stopped reporting, because the expiry is then the likely cause of death.
    */
-  credentials(time: number): OwnedCredential[] {
+  credentials(now: number): OwnedCredential[] {
     return [...this.running, ...this.dead].flatMap((each) =>
       each.credentials
-        .filter(({ expiresAt }) => isRunning(each) || expiresAt <= time - each.ageMs + UNRESPONSIVE_AFTER_MS)
+        .filter(({ expiresAt }) => isRunning(each) || expiresAt <= now - each.ageMs + UNRESPONSIVE_AFTER_MS)
         .map((credential) => ({ ...credential, owner: `${each.kind} ${each.name}` })),
     );
   }
@@ -118,29 +115,31 @@ function isRunning({ hasStopped, ageMs }: ServicePresence): boolean {
  * replacement of at most one process that exited. The likeliest pairs are matched first, so that the restart
  * of one service doesn't hide the death of another.
  */
-function findUnreplacedDeadServices(all: readonly ServicePresence[]): ServicePresence[] {
+function findUnreplacedDeadServices(services: readonly ServicePresence[]): ServicePresence[] {
   const msSinceStart = ({ ageMs, uptimeMs }: ServicePresence): number => ageMs + uptimeMs;
-  // `all` is sorted so that the most recent exit comes first.
-  const unmatchedExits = new Set(all.filter((each) => !isRunning(each)));
-  const unmatchedStarts = new Set(all.toSorted((a, b) => msSinceStart(b) - msSinceStart(a)));
+  // `services` is sorted so that the most recent exit comes first.
+  /** The exited processes for which no replacement has been found yet. */
+  const unmatchedExits = new Set(services.filter((each) => !isRunning(each)));
+  /** The processes that aren't yet counted as a replacement, earliest start first. */
+  const unmatchedStarts = new Set(services.toSorted((a, b) => msSinceStart(b) - msSinceStart(a)));
   const matchReplacements = (
-    canReplace: (old: ServicePresence, next: ServicePresence) => boolean,
+    canReplace: (exited: ServicePresence, replacement: ServicePresence) => boolean,
   ): ServicePresence[] =>
-    [...unmatchedExits].filter((old) => {
-      const next = [...unmatchedStarts].find(
-        (each) => each.kind === old.kind && msSinceStart(each) < old.ageMs && canReplace(old, each),
+    [...unmatchedExits].filter((exited) => {
+      const replacement = [...unmatchedStarts].find(
+        (each) => each.kind === exited.kind && msSinceStart(each) < exited.ageMs && canReplace(exited, each),
       );
-      return next !== undefined && unmatchedStarts.delete(next) && unmatchedExits.delete(old);
+      return replacement !== undefined && unmatchedStarts.delete(replacement) && unmatchedExits.delete(exited);
     });
   matchReplacements(
-    (old, next) =>
-      old.name === next.name &&
-      old.process.host === next.process.host &&
-      old.clientUrls?.join() === next.clientUrls?.join(),
+    (exited, replacement) =>
+      exited.name === replacement.name &&
+      exited.process.host === replacement.process.host &&
+      exited.clientUrls?.join() === replacement.clientUrls?.join(),
   );
-  matchReplacements((old, next) => old.name === next.name && !DEFAULT_NAMES.includes(old.name));
-  const replaced = matchReplacements(() => true);
-  return [...unmatchedExits, ...replaced.filter(({ ageMs }) => ageMs < REPORT_REPLACED_FOR_MS)].filter(
+  matchReplacements((exited, replacement) => exited.name === replacement.name && !DEFAULT_NAMES.includes(exited.name));
+  const possiblyReplaced = matchReplacements(() => true);
+  return [...unmatchedExits, ...possiblyReplaced.filter(({ ageMs }) => ageMs < REPORT_REPLACED_FOR_MS)].filter(
     ({ hasStopped }) => !hasStopped,
   );
 }

@@ -15,7 +15,7 @@ import { isSameProcess, type SeparateServices } from "./separate-services";
 const REPORT_OVERDUE_MS = 1.5 * PRESENCE_INTERVAL_MS;
 
 /** Counts the services that the members' status reports prove to be alive. */
-export function countServices({ running, all, currentReports }: SeparateServices): ServiceCounts {
+export function countServices({ running, all: allSeparateServices, currentReports }: SeparateServices): ServiceCounts {
   const liveServices = running.filter(({ ageMs }) => ageMs <= REPORT_OVERDUE_MS);
   // A member creates its "machine" status report only while it responds to a status query. So every member
   // with such a report is alive.
@@ -30,7 +30,7 @@ export function countServices({ running, all, currentReports }: SeparateServices
   const findProcessesWithoutPresence = (kind: "gateway" | "fanout"): ProcessFacts[] =>
     newestReports(kind, currentReports)
       .map((report) => ({ ageMs: report.ageMs, process: parseNewestReports(kind, [report])[0]!.process }))
-      .filter(({ process }) => !all.some((each) => isSameProcess(each.process, process)))
+      .filter(({ process }) => !allSeparateServices.some((each) => isSameProcess(each.process, process)))
       .filter(
         ({ ageMs, process }) =>
           ageMs <= REPORT_OVERDUE_MS || memberProcesses.some((each) => isSameProcess(each, process)),

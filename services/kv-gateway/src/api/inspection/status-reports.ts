@@ -38,10 +38,10 @@ const FANOUT_REPORT_SECONDS_MAX = 3;
 
 /** Adds up the watchers of NATS clients in the status reports of the fan-outs. */
 export function countNatsWatchers(reports: readonly StatusReportWithAge[]): NamedWatchers[] {
-  const current = parseNewestReports("fanout", reports).filter(
+  const recentFanoutReports = parseNewestReports("fanout", reports).filter(
     ({ ageSeconds }) => ageSeconds <= FANOUT_REPORT_SECONDS_MAX,
   );
-  return topWatchers(current.flatMap(({ natsWatchers }) => natsWatchers));
+  return topWatchers(recentFanoutReports.flatMap(({ natsWatchers }) => natsWatchers));
 }
 
 function parseReport(report: StatusReportWithAge): unknown {

@@ -22,10 +22,10 @@ export function mergeEvents(statuses: readonly StatusWithTimeline[], isRoot: boo
  * narrowest one per revision is kept. The result is sorted by revision.
  */
 export function mergeRevisionTimes(statuses: readonly StatusWithTimeline[]): RevisionTime[] {
-  const widthOf = ({ earliest, latest }: RevisionTime): number => latest - earliest;
+  const intervalWidthOf = ({ earliest, latest }: RevisionTime): number => latest - earliest;
   return parseTimelines(statuses)
     .flatMap(({ times = [] }) => times)
-    .sort((a, b) => a.revision - b.revision || widthOf(a) - widthOf(b) || a.earliest - b.earliest)
+    .sort((a, b) => a.revision - b.revision || intervalWidthOf(a) - intervalWidthOf(b) || a.earliest - b.earliest)
     .filter(({ revision }, index, all) => all[index - 1]?.revision !== revision);
 }
 

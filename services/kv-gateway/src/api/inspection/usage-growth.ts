@@ -5,9 +5,9 @@ interface UsageSample {
   readonly usage: Usage;
 }
 
-const RETENTION_MS = 3_600_000;
+const SAMPLE_RETENTION_MS = 3_600_000;
 const SAMPLE_SPACING_MS = 600_000;
-const PREFIXES_MAX = 64;
+const TRACKED_PREFIXES_MAX = 64;
 
 /** Remembers sizes for an hour, to tell how prefixes have grown. */
 export class UsageGrowth {
@@ -30,7 +30,7 @@ export class UsageGrowth {
     this.#samples.delete(name);
     this.#samples.set(name, samples);
     const [leastRecentlyUsedPrefix] = this.#samples.keys();
-    if (this.#samples.size > PREFIXES_MAX) this.#samples.delete(leastRecentlyUsedPrefix!);
+    if (this.#samples.size > TRACKED_PREFIXES_MAX) this.#samples.delete(leastRecentlyUsedPrefix!);
   }
 
   /**
@@ -58,7 +58,7 @@ export class UsageGrowth {
   }
 
   #unexpiredSamples(prefix: string, now: number): UsageSample[] {
-    return (this.#samples.get(prefix) ?? []).filter(({ sampledAt }) => now - sampledAt <= RETENTION_MS);
+    return (this.#samples.get(prefix) ?? []).filter(({ sampledAt }) => now - sampledAt <= SAMPLE_RETENTION_MS);
   }
 }
 
@@ -67,15 +67,15 @@ export class UsageGrowth {
  * sample doesn't show it.
  */
 function findEarlierSize(
-  { total, entries, next }: Usage,
+  { total, entries, next: nextPageStart }: Usage,
   entry: UsageEntry,
 ): Pick<UsageEntry, "keys" | "bytes"> | undefined {
   const isSame = ({ name, isPrefix }: UsageEntry): boolean =>
     name === entry.name && isPrefix === entry.isPrefix;
   const match = isSame(total) ? total : entries.find(isSame);
-  if (match !== undefined || next !== undefined) return match;
-  const isNew = entries.every((other) => !contains(other, entry) && !contains(entry, other));
-  return isNew ? { keys: 0, bytes: 0 } : undefined;
+  if (match !== undefined || nextPageStart !== undefined) return match;
+  const didNotExistInSample = entries.every((other) => !contains(other, entry) && !contains(entry, other));
+  return didNotExistInSample ? { keys: 0, bytes: 0 } : undefined;
 }
 
 function contains(outer: UsageEntry, inner: UsageEntry): boolean {

@@ -14,7 +14,7 @@ const USAGE_ENTRIES_MAX = 30;
  * serve as the baseline from which a later usage request computes growth.
  */
 export class UsageSampler {
-  /** The prefixes of the last sample. */
+  /** The largest prefixes in the last sample, with their sizes. */
   rows: readonly UsageRow[] = [];
   #timer: Timer | undefined;
   #isClosed = false;

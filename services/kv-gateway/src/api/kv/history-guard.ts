@@ -46,20 +46,14 @@ const WRITE_BYTES_MAX_AT_RESERVE = 2 * 1024 * 1024;
  * free space.
  */
 const WRITE_LIMIT_FLOOR = { bytes: 1024, fractionMax: 1 / 256 };
-/**
- * When less than this fraction of the reserved space is left, the guard's second stage begins. It also
- * refuses clients that spread heavy writes over many prefixes or connections.
- */
+/** When less than this fraction of the reserved space is left, the guard becomes stricter. It then also refuses clients that spread heavy writes over many prefixes or connections. */
 const SECOND_STAGE_RESERVE_FRACTION = 0.8;
 /**
  * The minimum period for which a client's writes are remembered. With a shorter period, the guard would
  * forget a client between two bursts of writes.
  */
 const RECENT_WRITES_PERIOD_MS_MIN = 10_000;
-/**
- * The maximum time for which a completed write is subtracted from the free space that the leader last
- * reported. A limit is needed because the leader sends a new report only after a large change.
- */
+/** The maximum time for which a completed write is subtracted from the free space that the leader last reported. Normally the leader's next report ends this. But the leader sends a new report only after a large change, so that report may never come. */
 const UNREPORTED_WRITE_MS_MAX = 1000;
 /**
  * A write that is smaller than this fraction of the free space is too small to matter. It is removed from the
@@ -71,6 +65,7 @@ const TRACKED_WRITE_FRACTION_MIN = 2 ** -16;
  * which rewrite existing values, could fill it.
  */
 const NEARLY_FULL_BYTES = 512 * 1024 * 1024;
+/** The shortest retry delay that is suggested to a refused client. */
 const RETRY_MS_MIN = 100;
 /**
  * How many path segments of a key make its prefix. With 2, each resource of Kubernetes has its own prefix.
@@ -79,9 +74,9 @@ const PREFIX_DEPTH = 2;
 
 /** Checks each write that may add data against the free space that the leader has last reported. */
 export class HistoryGuard {
-  readonly #recentByClient = new RecentWrites();
+  readonly #recentWritesByClient = new RecentWrites();
   /** The recent writes by host. Only clients without a user are counted here. */
-  readonly #recentByHost = new RecentWrites();
+  readonly #recentWritesByHost = new RecentWrites();
   readonly #prefixNames = new PrefixNames(PREFIX_DEPTH);
   /**
    * The estimated bytes of the writes that this gateway has admitted, but that the leader's last report of
@@ -119,48 +114,48 @@ export class HistoryGuard {
   checkWrite(call: RoutedCall, context: CallContext): RequestFailure | undefined {
     const { storeSpace: space } = this.routing.tracker;
     if (space === undefined) return undefined;
-    // The store is already full, but this write of a work queue's worker is flagged as allowed to exceed the
-    // storage quota by a margin. The leader enforces that margin.
+    // The store is already full. But the worker of a work queue may flag a write as allowed to exceed the storage quota by a small margin. Such a write is let through here, and the leader enforces the margin.
     if (space.freeBytes === 0 && hasQuotaMarginFlag(call.bytes)) return undefined;
     this.#forgetReportedWrites(space, call.startedAt);
-    const bytes = estimateStoredBytes(call.bytes.length);
+    const writeBytes = estimateStoredBytes(call.bytes.length);
     const historyBytes = space.historyBytes + this.#pendingBytes;
     const reserveBytes = reservedStoreBytes(space);
     // The leader itself refuses writes that would use the second half of the reserve. So the pending writes
     // can't reduce the free space below half of the reserve.
-    const remainingBytes =
-      Math.max(space.freeBytes - this.#pendingBytes, Math.min(space.freeBytes, reserveBytes / 2)) - bytes;
+    const freeBytesAfterWrite =
+      Math.max(space.freeBytes - this.#pendingBytes, Math.min(space.freeBytes, reserveBytes / 2)) - writeBytes;
     // Writes are tracked per client only once the history is larger than the remaining free space.
-    if (historyBytes > remainingBytes) {
+    if (historyBytes > freeBytesAfterWrite) {
       const [client, host] = writerNames(flowOfCall(context));
       const prefix = this.#prefixNames.nameOf(call.key);
       const periodMs = Math.max(RECENT_WRITES_PERIOD_MS_MIN, space.keptMs);
-      this.#recentByClient.rotateIfDue(call.startedAt, periodMs);
-      this.#recentByHost.rotateIfDue(call.startedAt, periodMs);
-      const reserveFraction = remainingBytes / reserveBytes;
+      this.#recentWritesByClient.rotateIfDue(call.startedAt, periodMs);
+      this.#recentWritesByHost.rotateIfDue(call.startedAt, periodMs);
+      /** The fraction of the reserved space that would be left after this write. 1 or more means that the reserve is untouched. */
+      const reserveFraction = freeBytesAfterWrite / reserveBytes;
       if (reserveFraction < 1 && wouldCompactionHelp(historyBytes, space.quotaBytes)) {
-        const isOffender =
+        const isHeavyWriter =
           isLargeWriter(
-            this.#recentByClient.totalsFor(client, prefix),
-            bytes,
-            remainingBytes,
+            this.#recentWritesByClient.totalsFor(client, prefix),
+            writeBytes,
+            freeBytesAfterWrite,
             reserveFraction,
           ) ||
           (host !== undefined &&
             isPartOfFlood(
-              this.#recentByHost.totalsFor(host, prefix),
-              bytes,
-              remainingBytes,
+              this.#recentWritesByHost.totalsFor(host, prefix),
+              writeBytes,
+              freeBytesAfterWrite,
               reserveFraction,
             ));
-        if (isOffender || isTooLarge(bytes, remainingBytes, reserveFraction))
-          return this.#refuseWrite(space, prefix, isOffender);
+        if (isHeavyWriter || isTooLarge(writeBytes, freeBytesAfterWrite, reserveFraction))
+          return this.#refuseWrite(space, prefix, isHeavyWriter);
       }
-      this.#recentByClient.add(client, prefix, bytes);
-      if (host !== undefined) this.#recentByHost.add(host, prefix, bytes);
+      this.#recentWritesByClient.add(client, prefix, writeBytes);
+      if (host !== undefined) this.#recentWritesByHost.add(host, prefix, writeBytes);
     }
-    call.pendingBytes = bytes;
-    this.#pendingBytes += bytes;
+    call.pendingBytes = writeBytes;
+    this.#pendingBytes += writeBytes;
     return undefined;
   }
 
@@ -192,8 +187,8 @@ export class HistoryGuard {
     if (space.historyBytes + this.#pendingBytes <= space.freeBytes - this.#pendingBytes) return;
     const [client, host] = writerNames(flowOfSender(call));
     const prefix = this.#prefixNames.nameOf(call.key);
-    this.#recentByClient.add(client, prefix, bytes);
-    if (host !== undefined) this.#recentByHost.add(host, prefix, bytes);
+    this.#recentWritesByClient.add(client, prefix, bytes);
+    if (host !== undefined) this.#recentWritesByHost.add(host, prefix, bytes);
   }
 
   #forgetReportedWrites({ revision }: ReportedSpace, now: number): void {
@@ -209,15 +204,15 @@ export class HistoryGuard {
   }
 
   #refuseWrite(
-    { keptMs, waitMs, since }: ReportedSpace,
+    { keptMs, waitMs, since: reportedAt }: ReportedSpace,
     prefix: string,
-    isOffender: boolean,
+    isHeavyWriter: boolean,
   ): RequestFailure {
     this.limitReached("history");
-    const retryMs = Math.ceil(Math.max(RETRY_MS_MIN, since + waitMs - this.clock.now()));
+    const retryMs = Math.ceil(Math.max(RETRY_MS_MIN, reportedAt + waitMs - this.clock.now()));
     const prefixText = prefix === NO_NAME ? "" : ` under ${prefix}`;
     const retentionText = `history younger than ${durationText(keptMs / 1000)} is not compacted`;
-    const reason = isOffender
+    const reason = isHeavyWriter
       ? `this client writes too much${prefixText}: ${retentionText}, and would fill the store`
       : `the store is nearly full of history, and takes only smaller writes: ${retentionText}`;
     const text = `quorate: ${reason}. Try again in ${durationText(Math.ceil(retryMs / 1000))}`;
@@ -241,19 +236,19 @@ function writerNames([userOrHost, connection]: FlowKey): readonly [client: strin
  */
 function isLargeWriter(
   recentWrites: WriteTotals,
-  bytes: number,
-  remainingBytes: number,
+  writeBytes: number,
+  freeBytesAfterWrite: number,
   reserveFraction: number,
 ): boolean {
-  if (recentWrites.prefixBytes + bytes > remainingBytes) return true;
+  if (recentWrites.prefixBytes + writeBytes > freeBytesAfterWrite) return true;
   // A client may spread its writes over many prefixes, so that no single prefix is over the limit. Then the
   // client's total is checked. Only its busy prefixes are refused: those with at least half of its average
   // bytes per prefix.
   const isBusyPrefix =
-    2 * (recentWrites.prefixBytes + bytes) * recentWrites.prefixes >= recentWrites.clientBytes;
+    2 * (recentWrites.prefixBytes + writeBytes) * recentWrites.prefixes >= recentWrites.clientBytes;
   return (
     reserveFraction < SECOND_STAGE_RESERVE_FRACTION &&
-    recentWrites.clientBytes > remainingBytes &&
+    recentWrites.clientBytes > freeBytesAfterWrite &&
     isBusyPrefix
   );
 }
@@ -264,28 +259,28 @@ function isLargeWriter(
  */
 function isPartOfFlood(
   hostWrites: WriteTotals,
-  bytes: number,
-  remainingBytes: number,
+  writeBytes: number,
+  freeBytesAfterWrite: number,
   reserveFraction: number,
 ): boolean {
   const { prefixBytes, prefixWrites } = hostWrites;
   return (
     reserveFraction < SECOND_STAGE_RESERVE_FRACTION &&
-    prefixBytes > remainingBytes &&
-    2 * bytes * prefixWrites >= prefixBytes
+    prefixBytes > freeBytesAfterWrite &&
+    2 * writeBytes * prefixWrites >= prefixBytes
   );
 }
 
 /**
  * Whether a write exceeds the size limit for all clients. This limit protects the reserve when no single
- * offender is found.
+ * heavy writer is found.
  */
-function isTooLarge(bytes: number, remainingBytes: number, reserveFraction: number): boolean {
+function isTooLarge(writeBytes: number, freeBytesAfterWrite: number, reserveFraction: number): boolean {
   return (
-    bytes >
+    writeBytes >
     Math.max(
       WRITE_BYTES_MAX_AT_RESERVE * reserveFraction ** 6,
-      Math.min(WRITE_LIMIT_FLOOR.bytes, WRITE_LIMIT_FLOOR.fractionMax * remainingBytes),
+      Math.min(WRITE_LIMIT_FLOOR.bytes, WRITE_LIMIT_FLOOR.fractionMax * freeBytesAfterWrite),
     )
   );
 }
