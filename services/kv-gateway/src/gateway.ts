@@ -59,13 +59,16 @@ import { StreamPacer } from "./middleware/limits/stream-pacer";
 
 /** The gateway's process options, plus the values that `wiring.ts` derives from them. */
 export interface GatewayOptions extends Omit<GatewayProcessOptions, keyof RoutingOptions>, RoutingOptions {
+  /** The memory budget for large responses, in bytes. */
   readonly largeAnswerBytesMax: number;
+  /** The flow-control window of one watch stream, in bytes. */
   readonly watchStreamWindowBytes: number;
   /**
    * A multi-part response up to this size is joined into one buffer even if it exceeds the memory budget. See
    * `MemoryBudget`.
    */
   readonly wholeResponseBytes: number;
+  /** The budget for the flow-control windows of all watch streams together, in bytes. */
   readonly watchWindowsBytes?: number | undefined;
   /** The id of the fan-out in the same process, if there is one. */
   readonly localFanout?: bigint | undefined;
@@ -86,7 +89,7 @@ export interface GatewayDependencies {
   readonly randomLeaseId: () => LeaseId;
   /** Returns 64 random bits, but never 0: the id of a new member or of a membership change. */
   readonly randomId: () => bigint;
-  /** Returns 32 random bytes in hexadecimal, with which gateways sign tokens. */
+  /** Returns a new key for signing authentication tokens: 32 random bytes in hexadecimal. */
   readonly randomTokenKey: () => string;
   /** Wall-clock time in milliseconds. */
   readonly wallClock: () => number;
@@ -97,7 +100,7 @@ export interface GatewayDependencies {
   readonly memory?: MemoryPressure | undefined;
   /** Limits the memory of watchers and streams. Default: no limit. */
   readonly clientMemory?: ClientMemory | undefined;
-  /** Set if there is an audit log. */
+  /** Writes requests to the audit log. Set only if there is an audit log. */
   readonly audit?: RequestAudit | undefined;
   /**
    * Called with an unexpected exception that occurs while a request is decoded. Default: the exception is
@@ -118,6 +121,7 @@ const RECIPE_CALLS_MAX = 10_000;
  */
 export class Gateway {
   readonly auth: AuthApi;
+  /** Authenticates the sender of a request. */
   readonly login: Authenticator;
   readonly kv: KvApi;
   readonly lease: LeaseApi;
@@ -138,6 +142,7 @@ export class Gateway {
   readonly lock: LockApi;
   readonly election: ElectionApi;
   readonly inspection: InspectionApi;
+  /** Counts the clients' requests for each second. */
   readonly activity: ActivityMeter;
   readonly health = new HealthService();
   /** The running calls of `lock` and `election`. */
@@ -150,10 +155,13 @@ export class Gateway {
   readonly clientMemory: ClientMemory;
   readonly responseBudget: ResponseBudget;
   readonly largeResponses: LargeResponseDelivery;
+  /** The maximum total number of entries in all lists of one request. */
   readonly entriesMax: number;
+  /** Called with an unexpected exception that occurs while a request is decoded. */
   readonly onBug: (error: unknown) => void;
   readonly #routing: Routing;
   readonly #audit: RequestAudit | undefined;
+  /** The gateway's cache of the users and roles. */
   readonly users: AuthView;
   readonly #passwords: PasswordHasher;
   readonly #tokens: TokenProvider;
@@ -162,7 +170,7 @@ export class Gateway {
   constructor(options: GatewayOptions, dependencies: GatewayDependencies) {
     const { subjects, clock, wallClock, tracer, randomId, randomLeaseId, randomTokenKey, audit } =
       dependencies;
-    const { electionTimeoutMs, requestTimeoutMs, largeAnswerBytesMax: bytesMax } = options;
+    const { electionTimeoutMs, requestTimeoutMs, largeAnswerBytesMax: responseBudgetBytes } = options;
     this.#audit = audit;
     this.traces = new RequestTraces(options, tracer);
     this.entriesMax = listEntriesMax(options.maxTxnOps);
@@ -171,7 +179,7 @@ export class Gateway {
     this.#routing = routing;
     const { proposer, tracker, directory, queries, linearizable, serializable, long, leaseReader } = routing;
     const { memory = NO_PRESSURE } = dependencies;
-    const responseBudget = new ResponseBudget({ bytesMax }, memory);
+    const responseBudget = new ResponseBudget({ bytesMax: responseBudgetBytes }, memory);
     this.responseBudget = responseBudget;
     this.activity = new ActivityMeter(options, clock);
     const { limitReached = () => undefined } = dependencies;
@@ -196,12 +204,12 @@ export class Gateway {
       queries,
     );
     this.users = authView;
-    const liveQuotas = new QuotaView(requestTimeoutMs, clock, authReaders.linearizable);
-    this.liveQuotas = liveQuotas;
-    authView.onQuotaDigest = (digest) => liveQuotas.onDigest(digest);
+    const quotaCache = new QuotaView(requestTimeoutMs, clock, authReaders.linearizable);
+    this.liveQuotas = quotaCache;
+    authView.onQuotaDigest = (digest) => quotaCache.onDigest(digest);
     const quotaGuard = (this.quotaGuard = new QuotaGuard(options.gateway.toString(16), {
       ...dependencies,
-      view: liveQuotas,
+      view: quotaCache,
       access: () => authView.access,
       watchersByUser: () => this.watch.watchersByUser(),
     }));
@@ -312,7 +320,7 @@ export class Gateway {
       audit?.method(keepAliveRpc, guardedKeepAlive) ?? guardedKeepAlive,
     );
     this.keepAliveStreams = new KeepAliveStreams({ keepAlive, tracker });
-    this.quotas = new QuotaApi({ calls, clock, proposer, readers, view: liveQuotas });
+    this.quotas = new QuotaApi({ calls, clock, proposer, readers, view: quotaCache });
     this.alarm = alarmMethod(calls, proposer, linearizable);
     this.membership = new MembershipApi(options, calls, routing.leaderRequests, directory, clock, randomId);
     this.sites = new SiteApi(options, calls, routing, clock);
@@ -354,12 +362,12 @@ export class Gateway {
     return this.#routing.queries;
   }
 
-  /** The proposer, exposed for metrics and tests. */
+  /** The actor that sends writes to the leader, exposed for metrics and tests. */
   get proposer(): Pick<Proposer, "counters" | "pending" | "epoch"> {
     return this.#routing.proposer;
   }
 
-  /** The readers by their metric labels. */
+  /** The actors that send reads to the members, keyed by their label in metrics. */
   get readers(): Readonly<Record<`${keyof ReaderPair}-${"read" | "range"}`, Pick<Reader, "counters">>> {
     const { linearizable, serializable, long } = this.#routing;
     return {
@@ -385,14 +393,12 @@ export class Gateway {
     return this.#mayLimitCalls ? "spread" : "ready";
   }
 
+  /** True if this gateway may refuse or delay calls: a queue is filling, rate limits are on, or the audit log can't keep up. */
   get #mayLimitCalls(): boolean {
     return this.#routing.isFilling || this.rates.isOn || this.#audit?.isRefusing === true;
   }
 
-  /**
-   * True if this gateway knows a leader. If not, the other members may be unreachable. Their gateways then
-   * stay in the NATS queue group for a while, but don't respond.
-   */
+  /** True if this gateway knows a leader. If it knows none, the other members may be unreachable. Clients then shouldn't rely on those members' gateways, which stay in the NATS queue group for a while without responding. */
   get knowsLeader(): boolean {
     return this.#routing.tracker.leader !== undefined;
   }

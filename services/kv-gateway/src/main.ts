@@ -4,8 +4,8 @@ import { parseHomeMemberId } from "./routing/home-member-resolver";
 import { startGateway } from "./wiring";
 
 runStateless("quorate-kv-gateway", parseGatewayOptions, (options, environment) => {
-  const { homeMember: homeName } = options;
-  return serveOneCluster({ homeMember: parseHomeMemberId(homeName), homeName }, environment, (binding) =>
-    startGateway(options, { ...environment, binding, tracksHomeMember: homeName !== "" }),
+  const { homeMember: homeMemberName } = options;
+  return serveOneCluster({ homeMember: parseHomeMemberId(homeMemberName), homeName: homeMemberName }, environment, (binding) =>
+    startGateway(options, { ...environment, binding, tracksHomeMember: homeMemberName !== "" }),
   );
 });

@@ -17,12 +17,9 @@ const NO_MEMORY_MESSAGE =
   "Use gRPC for such requests, or raise --memory-limit";
 
 /**
- * Schedules multi-part responses so that they share memory fairly. A member reads a response only when its
- * parts are fetched, so a waiting response costs little. A response waits without a time limit, because it
- * may belong to a write that has already taken effect.
+ * Schedules multi-part responses so that they share memory fairly. A member reads a response only when its parts are fetched, so a waiting response costs little. A response waits without a time limit, because it may belong to a write that has already taken effect.
  *
- * Clients that read large ranges slowly may hold all of `budget`. So streamed parts and the responses to
- * writes each have separate memory.
+ * Clients that read large ranges slowly may hold all of `budget`, the gateway's memory for large responses. So streamed parts have memory of their own, and so have the responses to writes.
  */
 export class LargeResponseDelivery {
   /**
@@ -32,9 +29,10 @@ export class LargeResponseDelivery {
   readonly #firstPartBudget = new ResponseBudget({ bytesMax: CONCURRENT_JOINS_MAX * PREFETCH_BYTES });
   readonly #readStreamingSlots: StreamingSlots;
   readonly #writeStreamingSlots: StreamingSlots;
+  /** The memory for joining the response to a write while `budget` has no room for it. */
   readonly #joinedWriteBudget: ResponseBudget;
 
-  /** @param joinedBytesMax A response up to this size is joined even if it exceeds the budget. */
+  /** @param joinedBytesMax A response up to this size is joined into one buffer even if it exceeds the budget. */
   constructor(
     private readonly budget: ResponseBudget,
     private readonly joinedBytesMax: number,
@@ -52,8 +50,7 @@ export class LargeResponseDelivery {
   }
 
   /**
-   * Delivers a multi-part response. The parts are streamed if the caller accepts parts. For a client's batch
-   * request only their total size is determined here. Otherwise the parts are joined into one buffer.
+   * Delivers a multi-part response in one of three ways. If the caller accepts parts, they are streamed. If the call belongs to a client's batch request, only the response's total size is fetched for now. Otherwise the parts are joined into one buffer.
    *
    * @param borrowedHeader The beginning of the response. It is copied.
    */
@@ -72,20 +69,20 @@ export class LargeResponseDelivery {
       return this.acquireStreamingSlot(flow, parts.isOfWrite, (slot) =>
         respondWithReservation(header, slot, done, { parts }),
       );
-    const joinSlot = this.#firstPartBudget.open(flow);
-    const respondAndReleaseSlot: ResponseCallback = (outcome) => {
+    const firstPartReservation = this.#firstPartBudget.open(flow);
+    const respondAndReleaseReservation: ResponseCallback = (outcome) => {
       done(outcome);
-      joinSlot.release();
+      firstPartReservation.release();
     };
-    joinSlot.takeAll(PREFETCH_BYTES, () =>
+    firstPartReservation.takeAll(PREFETCH_BYTES, () =>
       context.batch === undefined
-        ? this.#join(header, parts, flow, respondAndReleaseSlot)
-        : this.#measureForBatch(header, parts, respondAndReleaseSlot),
+        ? this.#join(header, parts, flow, respondAndReleaseReservation)
+        : this.#measureForBatch(header, parts, respondAndReleaseReservation),
     );
   }
 
   /**
-   * Waits for a slot in which to stream parts.
+   * Waits for a streaming slot: the permission to stream one response in parts. The slots limit how many responses are streamed at once.
    *
    * @param onAcquired Called once, possibly at once. The slot must be released.
    */
@@ -114,6 +111,7 @@ export class LargeResponseDelivery {
     reservation.takeAll(bytes, () => onGranted(reservation));
   }
 
+  /** Fetches only the total size of a response that belongs to a client's batch request. */
   #measureForBatch(header: Uint8Array, parts: PartFetcher, done: ResponseCallback): void {
     parts.measure((failure) => {
       if (failure !== undefined) done({ kind: "failed", failure });

@@ -12,13 +12,11 @@ export interface QuotaApiDependencies {
   readonly clock: Clock;
   readonly proposer: ActorRef<WriteCall>;
   readonly readers: Readonly<Record<"linearizable" | "serializable", ActorRef<ReadCall>>>;
+  /** This gateway's cached copy of the quotas. */
   readonly view: QuotaView;
 }
 
-/**
- * When a quota is set, the response waits at most this long for the members to count the keys under the
- * quota's prefix.
- */
+/** The longest time for which the response to `Quotas.Set` waits for the members to count the keys under the quota's prefix. */
 const KEY_COUNT_WAIT_MS_MAX = 3000;
 const KEY_COUNT_POLL_MS = 50;
 

@@ -25,7 +25,7 @@ import type { FlowKey } from "@quorate/protocol";
 import type { PartFetcher } from "../call/part-fetcher";
 import type { ResponseCallback } from "../call/api-method";
 
-/** Why a response gets no memory: it exceeds the budget, or it was preempted by an earlier response. */
+/** Why a response gets no memory. "answer-too-large": it exceeds the budget. "gave-way": it was preempted, and lost its memory to the response with priority. */
 export type ResponseRefusal = "answer-too-large" | "gave-way";
 
 /**
@@ -36,10 +36,7 @@ const UNCOUNTED_BYTES_MAX = 2 * 1024 * 1024;
 /** The size up to which responses aren't counted while the process is under memory pressure. */
 const UNCOUNTED_BYTES_MAX_UNDER_PRESSURE = 16 * 1024;
 
-/**
- * A response counts as small if it takes at most the fraction `each` of the budget. All small responses
- * together may use the fraction `all` of the budget as an extra allowance.
- */
+/** The limits for small responses, as fractions of the memory budget. A response is small if it takes at most the fraction `each`. All small responses together may use the fraction `all`, on top of the budget. */
 const SMALL_RESPONSE_FRACTION = { each: 1 / 32, all: 1 / 8 };
 
 export interface ResponseBudgetOptions {
@@ -54,10 +51,12 @@ export interface ResponseBudgetOptions {
 /** A response that holds memory or waits for some. */
 interface BudgetedResponse {
   readonly flow: FlowKey;
+  /** The memory that the response has been granted so far. */
   bytes: number;
   /** True while the response's bytes count against the extra allowance for small responses. */
   isSmall: boolean;
   pendingRequest: MemoryRequest | undefined;
+  /** The response's place in the wait queue, while it waits for memory. */
   ticket: Ticket<BudgetedResponse> | undefined;
 }
 
@@ -65,6 +64,7 @@ interface MemoryRequest {
   readonly bytes: number;
   /** True if this is the response's last request for memory. */
   readonly isLast: boolean;
+  /** Called with `undefined` when the memory is granted, or with the reason why it is refused. */
   readonly onSettled: (refusal: ResponseRefusal | undefined) => void;
 }
 
@@ -73,6 +73,7 @@ interface MemoryRequest {
  */
 export class ResponseBudget {
   readonly #waitQueue = new FairQueue<BudgetedResponse>();
+  /** The one incomplete response that may grow to the whole budget. */
   #priorityResponse: BudgetedResponse | undefined;
   /**
    * The incomplete responses other than `#priorityResponse`, in the order in which they were granted memory.
@@ -142,8 +143,9 @@ export class ResponseBudget {
     return this.#grantCount;
   }
 
+  /** Creates an empty reservation for a new response of this flow. */
   open(flow: FlowKey): MemoryReservation {
-    const holder: BudgetedResponse = {
+    const response: BudgetedResponse = {
       flow,
       bytes: 0,
       isSmall: true,
@@ -155,34 +157,34 @@ export class ResponseBudget {
       grow: (bytes, onSettled, isLast = false) => {
         const extraBytes = Math.max(0, bytes - unusedReservedBytes);
         unusedReservedBytes -= bytes - extraBytes;
-        if (holder.bytes + extraBytes > this.options.bytesMax) return onSettled("answer-too-large");
-        if (extraBytes > 0) return this.#requestMemory(holder, { bytes: extraBytes, isLast, onSettled });
-        if (isLast) this.#stopGrowing(holder);
+        if (response.bytes + extraBytes > this.options.bytesMax) return onSettled("answer-too-large");
+        if (extraBytes > 0) return this.#requestMemory(response, { bytes: extraBytes, isLast, onSettled });
+        if (isLast) this.#stopGrowing(response);
         onSettled(undefined);
         this.#grantWaitingRequests();
       },
       reserve: (bytes, onSettled) => {
         unusedReservedBytes = bytes;
-        this.#requestMemory(holder, { bytes, isLast: false, onSettled: () => onSettled() });
+        this.#requestMemory(response, { bytes, isLast: false, onSettled: () => onSettled() });
       },
       takeAll: (bytes, onSettled) =>
-        this.#requestMemory(holder, { bytes, isLast: true, onSettled: () => onSettled() }),
+        this.#requestMemory(response, { bytes, isLast: true, onSettled: () => onSettled() }),
       release: () => {
-        this.#releaseMemory(holder);
+        this.#releaseMemory(response);
         this.#grantWaitingRequests();
       },
     };
   }
 
-  #requestMemory(holder: BudgetedResponse, request: MemoryRequest): void {
-    if (holder.isSmall && this.#fitsSmallAllowance(holder.bytes, request.bytes)) {
-      holder.bytes += request.bytes;
+  #requestMemory(response: BudgetedResponse, request: MemoryRequest): void {
+    if (response.isSmall && this.#fitsSmallAllowance(response.bytes, request.bytes)) {
+      response.bytes += request.bytes;
       this.#smallResponseBytes += request.bytes;
       return request.onSettled(undefined);
     }
-    holder.pendingRequest = request;
-    if (holder === this.#priorityResponse) this.#waitQueue.charge(holder.flow, request.bytes);
-    else holder.ticket = this.#waitQueue.push(holder.flow, holder, Math.max(1, request.bytes));
+    response.pendingRequest = request;
+    if (response === this.#priorityResponse) this.#waitQueue.charge(response.flow, request.bytes);
+    else response.ticket = this.#waitQueue.push(response.flow, response, Math.max(1, request.bytes));
     this.#grantWaitingRequests();
   }
 
@@ -206,9 +208,9 @@ export class ResponseBudget {
   #grantNextRequest(): boolean {
     const priorityResponse = this.#priorityResponse;
     if (priorityResponse?.pendingRequest !== undefined) {
-      const ownBytes = priorityResponse.isSmall ? 0 : priorityResponse.bytes;
-      if (!this.#fitsAsPriority(ownBytes, addedLargeBytes(priorityResponse)))
-        return this.#preemptYoungest(ownBytes);
+      const priorityResponseBytes = priorityResponse.isSmall ? 0 : priorityResponse.bytes;
+      if (!this.#fitsAsPriority(priorityResponseBytes, addedLargeBytes(priorityResponse)))
+        return this.#preemptYoungest(priorityResponseBytes);
       this.#grant(priorityResponse);
       return true;
     }
@@ -228,26 +230,23 @@ export class ResponseBudget {
     return true;
   }
 
-  #grant(holder: BudgetedResponse): void {
-    const { bytes, isLast, onSettled } = holder.pendingRequest!;
-    this.#addLargeResponseBytes(holder, addedLargeBytes(holder));
+  #grant(response: BudgetedResponse): void {
+    const { bytes, isLast, onSettled } = response.pendingRequest!;
+    this.#addLargeResponseBytes(response, addedLargeBytes(response));
     this.#grantCount += 1;
-    if (holder.isSmall) this.#smallResponseBytes -= holder.bytes;
-    holder.isSmall = false;
-    holder.pendingRequest = undefined;
-    holder.bytes += bytes;
-    if (isLast) this.#stopGrowing(holder);
-    else if (holder !== this.#priorityResponse) {
-      this.#preemptibleResponses.add(holder);
-      this.#preemptibleBytes += holder.bytes;
+    if (response.isSmall) this.#smallResponseBytes -= response.bytes;
+    response.isSmall = false;
+    response.pendingRequest = undefined;
+    response.bytes += bytes;
+    if (isLast) this.#stopGrowing(response);
+    else if (response !== this.#priorityResponse) {
+      this.#preemptibleResponses.add(response);
+      this.#preemptibleBytes += response.bytes;
     }
     onSettled(undefined);
   }
 
-  /**
-   * Frees memory for the priority response by preempting the youngest other incomplete response that is
-   * waiting. Does nothing if complete responses hold memory, because that memory is freed once they are sent.
-   */
+  /** Frees memory for the priority response. It takes the memory from the youngest of the other incomplete responses that are waiting. It does nothing while complete responses hold memory, because that memory is freed once they are sent. */
   #preemptYoungest(priorityResponseBytes: number): boolean {
     if (this.#largeResponseBytes > priorityResponseBytes + this.#preemptibleBytes) return false;
     const youngest = [...this.#preemptibleResponses].findLast(
@@ -260,12 +259,12 @@ export class ResponseBudget {
     return true;
   }
 
-  #fitsSmallAllowance(ownBytes: number, bytes: number): boolean {
+  #fitsSmallAllowance(heldBytes: number, requestedBytes: number): boolean {
     const { bytesMax } = this.options;
     const smallResponseBytesMax = Math.min(UNCOUNTED_BYTES_MAX, bytesMax * SMALL_RESPONSE_FRACTION.each);
     return (
-      ownBytes + bytes <= smallResponseBytesMax &&
-      this.#smallResponseBytes + bytes <= bytesMax * SMALL_RESPONSE_FRACTION.all
+      heldBytes + requestedBytes <= smallResponseBytesMax &&
+      this.#smallResponseBytes + requestedBytes <= bytesMax * SMALL_RESPONSE_FRACTION.all
     );
   }
 
@@ -274,44 +273,45 @@ export class ResponseBudget {
    * other large response holds memory. Under memory pressure, a new response also waits until most complete
    * responses are sent.
    */
-  #fitsAsPriority(ownBytes: number, bytes: number): boolean {
+  #fitsAsPriority(heldBytes: number, bytes: number): boolean {
     const { bytesMax } = this.options;
     if (this.#largeResponseBytes === 0) return true;
-    const completeBytes = this.#largeResponseBytes - this.#preemptibleBytes;
+    const completeResponseBytes = this.#largeResponseBytes - this.#preemptibleBytes;
     if (
-      ownBytes === 0 &&
+      heldBytes === 0 &&
       this.memory.isUnderPressure &&
-      completeBytes > 0 &&
-      completeBytes + bytes > bytesMax / 4
+      completeResponseBytes > 0 &&
+      completeResponseBytes + bytes > bytesMax / 4
     )
       return false;
     return this.#largeResponseBytes + bytes <= bytesMax;
   }
 
-  #fitsAsPreemptible(bytes: number, isLast: boolean): boolean {
+  #fitsAsPreemptible(bytes: number, isLastRequest: boolean): boolean {
     const { bytesMax, behindFraction = 1 / 4 } = this.options;
-    if (this.memory.isUnderPressure) return isLast && this.#largeResponseBytes + bytes <= bytesMax / 4;
+    if (this.memory.isUnderPressure) return isLastRequest && this.#largeResponseBytes + bytes <= bytesMax / 4;
     if (this.#largeResponseBytes + bytes > bytesMax) return false;
-    return isLast || this.#preemptibleBytes + bytes <= bytesMax * behindFraction;
+    return isLastRequest || this.#preemptibleBytes + bytes <= bytesMax * behindFraction;
   }
 
-  #stopGrowing(holder: BudgetedResponse): void {
-    if (this.#priorityResponse === holder) this.#priorityResponse = undefined;
-    if (this.#preemptibleResponses.delete(holder)) this.#preemptibleBytes -= holder.bytes;
+  /** Takes away the response's status as the priority response or as a preemptible one. It keeps its memory. */
+  #stopGrowing(response: BudgetedResponse): void {
+    if (this.#priorityResponse === response) this.#priorityResponse = undefined;
+    if (this.#preemptibleResponses.delete(response)) this.#preemptibleBytes -= response.bytes;
   }
 
-  #releaseMemory(holder: BudgetedResponse): void {
-    this.#stopGrowing(holder);
-    if (holder.ticket !== undefined) this.#waitQueue.remove(holder.ticket);
-    if (holder.isSmall) this.#smallResponseBytes -= holder.bytes;
-    else this.#addLargeResponseBytes(holder, -holder.bytes);
+  #releaseMemory(response: BudgetedResponse): void {
+    this.#stopGrowing(response);
+    if (response.ticket !== undefined) this.#waitQueue.remove(response.ticket);
+    if (response.isSmall) this.#smallResponseBytes -= response.bytes;
+    else this.#addLargeResponseBytes(response, -response.bytes);
     invariant(
       this.#smallResponseBytes >= 0 && this.#largeResponseBytes >= 0,
       "an answer gives back only the memory that it has got",
     );
-    holder.bytes = 0;
-    holder.pendingRequest = undefined;
-    holder.ticket = undefined;
+    response.bytes = 0;
+    response.pendingRequest = undefined;
+    response.ticket = undefined;
   }
 
   #addLargeResponseBytes({ flow }: BudgetedResponse, bytes: number): void {

@@ -10,10 +10,7 @@ import { type FailureCode, type RequestFailure, definiteFailure } from "./reques
 /** The largest response that fits into one NATS reply or one JSON text. */
 export const RESPONSE_BYTES_MAX = 48 * 1024 * 1024;
 
-/**
- * Over NATS, a response below this size is sent without flow control, because flow control would cost more
- * than the memory that it saves.
- */
+/** The smallest response that is sent over NATS with flow control. For a smaller response, flow control would cost more than the memory that it saves. */
 export const PACED_BYTES_MIN = 256 * 1024;
 
 /** The options of one call, from the headers of the request. */
@@ -34,17 +31,13 @@ export interface CallContext {
    * Otherwise the gateway joins the parts into one buffer first.
    */
   readonly takesParts?: boolean;
-  /**
-   * Set if the call is part of a client's batch request. A large response then stays at its member, and only
-   * its size is fetched at first (see `BatchResponseCollector`). `isFull` means that batches use so much
-   * memory that smaller responses should stay at their members too.
-   */
+  /** Set if the call is part of a client's batch request. A large response then stays at its member, and only its size is fetched at first (see `BatchResponseCollector`). `isFull` is true while the gateway's memory for batch responses is full. Smaller responses then stay at their members too. */
   readonly batch?: { readonly isFull: boolean };
-  /** How a request in JSON is read, and its response written. Default: as in etcd. */
+  /** The options for reading a JSON request and writing its JSON response. Default: as in etcd. */
   readonly json?: (JsonInputOptions & JsonOutputOptions) | undefined;
   /** The W3C `traceparent` of the caller, or of the gateway's own span if `trace` is set. */
   readonly traceparent?: string | undefined;
-  /** Set if the call belongs to a request that this gateway has sampled. */
+  /** The gateway's trace span for the request. Set only if the request was sampled for tracing. */
   readonly trace?: CallTrace;
   /** The caller's authentication token. */
   readonly token?: string | undefined;
@@ -53,20 +46,21 @@ export interface CallContext {
    * token. Set only over gRPC with `--client-cert-auth`, as in etcd.
    */
   readonly certifiedName?: string | undefined;
-  /** Set while authentication is on, once the token is checked. Members check what this caller may do. */
+  /** The authenticated user, whose permissions the members check. Set while authentication is on, once the token has been checked. */
   readonly caller?: Caller;
   /**
    * The permission checks for the ranges that the caller watches. Set for watch calls, because the gateway
    * checks their permissions instead of a member.
    */
   readonly watchable?: WatchableRanges;
+  /** The client's protocol and address. */
   readonly client?: ClientOrigin;
   /**
    * The write sequence (epoch and sequence number) that the client library attaches to its writes. The leader
    * uses it to reject late writes that the client has already given up on.
    */
   readonly stamp?: WriteSequence | undefined;
-  /** Set if the request is written to the audit log. */
+  /** Records the user and the permission checks for the audit log. Set only if the request is audited. */
   readonly observer?: CallObserver;
 }
 
@@ -90,7 +84,7 @@ export interface CallObserver {
   /**
    * Called after each permission check of a watch.
    *
-   * @param refusal Why the caller may not watch the range, or no longer. `undefined`: a new watch is allowed.
+   * @param refusal Why a new watch is refused, or why an open watch must end. `undefined`: a new watch is allowed.
    */
   watchChecked(range: KeyRange, refusal: FailureCode | undefined): void;
 }
@@ -99,10 +93,7 @@ export interface CallObserver {
 export interface WatchableRanges {
   /** True if the gateway knows this version of the users and roles. */
   knowsAuthVersion(version: number | undefined): boolean;
-  /**
-   * Waits until the gateway knows this version of the users and roles, or the current one. Returns a function
-   * that cancels the wait.
-   */
+  /** Waits until the gateway knows this version of the users and roles. If `version` is `undefined`, it waits for the current version. Returns a function that cancels the wait. */
   whenCurrent(version: number | undefined, done: () => void): () => void;
   /**
    * Returns the name of the watching user, if there is one. Call it only after {@link whenCurrent} has

@@ -18,12 +18,12 @@ export class ChunkedJson {
    * @param hold The handle to the memory of `bytes`. It is released when the conversion ends.
    */
   constructor(
-    type: string,
+    messageTypeName: string,
     bytes: Uint8Array,
     private readonly hold: { release(): void } | undefined,
     options?: JsonOutputOptions,
   ) {
-    this.#chunks = jsonChunks(type, bytes, options);
+    this.#chunks = jsonChunks(messageTypeName, bytes, options);
   }
 
   /** Returns the next chunk; `undefined` after the last one. */

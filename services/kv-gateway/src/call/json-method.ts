@@ -17,7 +17,7 @@ import { definiteFailure, type RequestFailure } from "./request-failure";
  */
 const SYNC_JSON_BYTES_MAX = 256 * 1024;
 
-/** The full names of a method's messages. */
+/** Describes a method for its conversion from and to JSON. `request` and `response` are the full protobuf names of its messages. */
 export interface JsonMessages {
   readonly request: string;
   readonly response: string;
@@ -30,16 +30,13 @@ export interface JsonMessages {
   readonly acceptsChunks?: boolean;
 }
 
-/**
- * Wraps `method` so that its requests and responses are JSON text, in etcd's JSON mapping. The context of a
- * call must not have `takesParts`.
- */
+/** Wraps `method` so that its requests and responses are JSON text, in etcd's JSON mapping. The wrapper can't convert a multi-part response, so a call's context must not set `takesParts`. */
 export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod {
-  return (text, context, done) => {
+  return (requestText, context, done) => {
     let request: Uint8Array;
     try {
       // `nats request SUBJECT ""` sends an empty text for a request without fields.
-      const json = text.length === 0 ? {} : parseJson(decodeUtf8(text), messages.entriesMax);
+      const json = requestText.length === 0 ? {} : parseJson(decodeUtf8(requestText), messages.entriesMax);
       request = messageFromJson(messages.request, json, context.json);
     } catch (error) {
       done({ kind: "failed", failure: toParseFailure(messages.request, error) });
@@ -58,7 +55,7 @@ export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod
         context.json,
       );
       if (messages.acceptsChunks === true) done({ kind: "ok", bytes: EMPTY_BYTES, json });
-      else json.join((text) => done(text === undefined ? conversionFailure() : { kind: "ok", bytes: text }));
+      else json.join((responseText) => done(responseText === undefined ? conversionFailure() : { kind: "ok", bytes: responseText }));
     });
   };
 }
@@ -67,9 +64,9 @@ export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod
  * Converts an encoded response to a JSON outcome. The request has already been executed, so a failed
  * conversion is reported as an internal error.
  */
-function jsonOutcome(type: string, bytes: Uint8Array, options?: JsonOutputOptions): CallOutcome {
+function jsonOutcome(messageTypeName: string, bytes: Uint8Array, options?: JsonOutputOptions): CallOutcome {
   try {
-    return { kind: "ok", bytes: Buffer.from(JSON.stringify(messageToJson(type, bytes, options))) };
+    return { kind: "ok", bytes: Buffer.from(JSON.stringify(messageToJson(messageTypeName, bytes, options))) };
   } catch (error) {
     return conversionFailure(messageOf(error));
   }
@@ -79,8 +76,8 @@ function conversionFailure(reason = "it is no message"): CallOutcome {
   return { kind: "failed", failure: definiteFailure("internal", `Cannot show the answer: ${reason}`) };
 }
 
-function toParseFailure(type: string, error: unknown): RequestFailure {
-  if (error instanceof TooManyEntriesError && type === "etcdserverpb.TxnRequest")
+function toParseFailure(messageTypeName: string, error: unknown): RequestFailure {
+  if (error instanceof TooManyEntriesError && messageTypeName === "etcdserverpb.TxnRequest")
     return definiteFailure("too-many-operations");
-  return definiteFailure("malformed", `Cannot read JSON of ${type}: ${messageOf(error)}`);
+  return definiteFailure("malformed", `Cannot read JSON of ${messageTypeName}: ${messageOf(error)}`);
 }

@@ -26,36 +26,32 @@ export type NextPart =
     }
   | { readonly kind: "lost"; readonly failure: RequestFailure };
 
-/** The flow control for fetching parts. About 2 MiB of prefetched parts keep a fast connection busy. */
+/** The flow control for fetching parts: the most parts that are fetched ahead, and the shortest timeout of a request. Four parts are about 2 MiB, which keeps a fast connection busy. */
 const FLOW_CONTROL = { windowMax: 4, timeoutMsMin: 5000 };
-const RETRY_MS = 200;
+const RETRY_DELAY_MS = 200;
 /**
  * The timeout for fetching one part. It is long because the member can take seconds to encode the first part.
  */
 const PART_TIMEOUT_MS = 30_000;
-/**
- * The timeout for fetching a part while the member isn't connected to the broker. A member reconnects in less
- * time than this. If its process has ended instead, the response is lost anyway.
- */
+/** The timeout for fetching a part while the member isn't connected to the broker. It is long enough for a member to reconnect. If the member's process has ended, the response is lost, and a longer wait wouldn't help. */
 const DISCONNECTED_TIMEOUT_MS = 3000;
 /**
  * The interval of the keep-alive requests for a multi-part response. A member drops a response that gets no
  * requests for a minute, and a slow client may need longer than that to read the prefetched parts.
  */
-const KEEP_ALIVE_MS = 20_000;
-/**
- * The delay of the first keep-alive request. A member keeps the revisions that a response needs only if it
- * learns within 3 s that the gateway still waits for the response.
- */
+const KEEP_ALIVE_INTERVAL_MS = 20_000;
+/** The delay of the first keep-alive request. The member must learn within 3 s that the gateway still waits for the response. Otherwise it stops keeping the revisions that the response needs. */
 const FIRST_KEEP_ALIVE_MS = 500;
 
 /** Fetches the rest of a large response from the member that holds it, as fast as the caller reads. */
 export class PartFetcher {
   /** Listeners that are called with the size of each part that the caller gets. */
   readonly sizeListeners: ((bytes: number) => void)[] = [];
-  #size: { readonly totalBytes: number; readonly parts: number } | undefined;
+  /** The response's total size and its number of parts. Unknown until the first part has arrived. */
+  #responseSize: { readonly totalBytes: number; readonly parts: number } | undefined;
   /** The size of all parts together. 0 unless `measure` has succeeded. */
   totalBytes = 0;
+  /** True while `measure` waits for the response's size. */
   #isMeasuring = false;
   readonly #transferWindow: TransferWindow;
   readonly #receivedParts = new Map<number, Uint8Array>();
@@ -64,10 +60,7 @@ export class PartFetcher {
   /** The next part to return. */
   #nextIndexToReturn = 0;
   #onNextPart: ((part: NextPart) => void) | undefined;
-  /**
-   * The time from which the timeout for the next part is measured. It is the arrival of the last part, or the
-   * last call of `next` if that was later. Before the first part, it is the arrival of the response's header.
-   */
+  /** The time at which the timeout for the next part began. It restarts when a part arrives and when `next` is called. For the first part, it begins when the response's header arrives. */
   #waitingSince: number;
   #keepAliveTimer: Timer;
   #isClosed = false;
@@ -113,7 +106,7 @@ export class PartFetcher {
     this.#onNextPart = done;
     // The timeout for the first part is not restarted here: it runs from the arrival of the header. So if a
     // member has exited, its hundreds of queued responses fail quickly instead of timing out one by one.
-    if (this.#size !== undefined || this.totalBytes > 0) this.#waitingSince = this.clock.now();
+    if (this.#responseSize !== undefined || this.totalBytes > 0) this.#waitingSince = this.clock.now();
     if (this.#isLost) return this.#failAsLost();
     this.#prefetch();
     this.#deliverNext();
@@ -133,9 +126,9 @@ export class PartFetcher {
     if (this.#isClosed) return;
     // Until the first part arrives, the number of parts is unknown, so only the first part is requested.
     const endIndex =
-      this.#size === undefined
+      this.#responseSize === undefined
         ? 1
-        : Math.min(this.#size.parts, this.#nextIndexToReturn + this.#transferWindow.window);
+        : Math.min(this.#responseSize.parts, this.#nextIndexToReturn + this.#transferWindow.window);
     while (this.#nextIndexToRequest < endIndex) this.#requestPart(this.#nextIndexToRequest++);
   }
 
@@ -162,7 +155,7 @@ export class PartFetcher {
       const timeoutMs = result.kind === "no-responders" ? DISCONNECTED_TIMEOUT_MS : PART_TIMEOUT_MS;
       if (this.#onNextPart !== undefined && this.clock.now() - this.#waitingSince > timeoutMs)
         return this.#failAsLost();
-      this.clock.setTimer(RETRY_MS, () => {
+      this.clock.setTimer(RETRY_DELAY_MS, () => {
         if (!this.#isClosed) this.#requestPart(index);
       });
       return;
@@ -171,7 +164,7 @@ export class PartFetcher {
     if (part === undefined || part.totalBytes === 0) return this.#failAsLost();
     const { totalBytes, content } = part;
     if (this.#isMeasuring) return this.#onMeasured(totalBytes);
-    this.#size ??= { totalBytes, parts: Math.ceil(totalBytes / content.length) };
+    this.#responseSize ??= { totalBytes, parts: Math.ceil(totalBytes / content.length) };
     this.#waitingSince = this.clock.now();
     this.#receivedParts.set(index, new Uint8Array(content)); // copied, since the payload is borrowed
     this.#deliverNext();
@@ -188,11 +181,11 @@ export class PartFetcher {
   #deliverNext(): void {
     const content = this.#receivedParts.get(this.#nextIndexToReturn);
     const done = this.#onNextPart;
-    if (content === undefined || done === undefined || this.#size === undefined) return;
+    if (content === undefined || done === undefined || this.#responseSize === undefined) return;
     this.#receivedParts.delete(this.#nextIndexToReturn);
     this.#nextIndexToReturn += 1;
     this.#onNextPart = undefined;
-    const { totalBytes, parts } = this.#size;
+    const { totalBytes, parts } = this.#responseSize;
     const isLast = this.#nextIndexToReturn === parts;
     if (isLast) this.close();
     else this.#prefetch();
@@ -210,16 +203,13 @@ export class PartFetcher {
 
   #scheduleKeepAlive(afterMs: number): Timer {
     return this.clock.setTimer(afterMs, () => {
-      if (afterMs === KEEP_ALIVE_MS || this.#nextIndexToRequest === 0)
+      if (afterMs === KEEP_ALIVE_INTERVAL_MS || this.#nextIndexToRequest === 0)
         this.#notifyMember(this.#nextIndexToReturn, this.#nextIndexToReturn);
-      this.#keepAliveTimer = this.#scheduleKeepAlive(KEEP_ALIVE_MS);
+      this.#keepAliveTimer = this.#scheduleKeepAlive(KEEP_ALIVE_INTERVAL_MS);
     });
   }
 
-  /**
-   * Tells the member from which part on the response is still needed, without waiting for a reply. This keeps
-   * the response alive, or releases it.
-   */
+  /** Tells the member that the parts from `neededFrom` on are still needed, without waiting for a reply. This keeps the response alive. With `ALL_PARTS`, no part is needed, and the member releases the response. */
   #notifyMember(index: number, neededFrom: number): void {
     const { member, id } = this.options;
     this.transport.publish(

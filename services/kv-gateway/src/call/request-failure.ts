@@ -25,7 +25,7 @@ export interface RequestFailure {
   readonly traceparent?: string;
   /** After how many milliseconds the client may repeat the request. */
   readonly retryMs?: number;
-  /** For the code "stale-write": the current write epoch, with which the client may send the write again. */
+  /** For the code "stale-write": the current write epoch. The client library sends an epoch with each write, so that late writes can be rejected. The client may send the write again with this epoch. */
   readonly epoch?: string;
   /**
    * For the code "quota-exceeded": the details of the exceeded quota. Members of version 0.4.0 don't send
@@ -54,6 +54,7 @@ export function quotaExceeded(quota: QuotaRefusal): RequestFailure {
   return quota.retryMs === undefined ? failure : { ...failure, retryMs: quota.retryMs };
 }
 
+/** Returns the failure for a write that has an outdated write epoch. `epoch` is the current one. */
 export function staleWrite(epoch: string): RequestFailure {
   return { ...definiteFailure("stale-write"), epoch };
 }
@@ -71,8 +72,8 @@ export function toClientStatus(failure: RequestFailure): GrpcStatus {
   const message = text ?? failure.detail ?? failure.code;
   // For compatibility with etcd, errors that a lock or an election passes on get the code UNKNOWN. Quota
   // errors keep their code, because etcd has no such errors.
-  const dropsCode = failure.indirect === true && failure.code !== "quota-exceeded";
-  const status = { code: dropsCode ? GrpcCode.UNKNOWN : code, message };
+  const mustReportUnknownCode = failure.indirect === true && failure.code !== "quota-exceeded";
+  const status = { code: mustReportUnknownCode ? GrpcCode.UNKNOWN : code, message };
   return failure.retryMs === undefined ? status : { ...status, retryMs: failure.retryMs };
 }
 
@@ -100,7 +101,7 @@ const AUTH_FAILURE_CODES: ReadonlySet<number> = new Set([
   GrpcCode.UNAUTHENTICATED,
 ]);
 
-/** Returns the text that a Go program prints for the status of a refused caller. */
+/** Formats a failed authentication or authorization in the way that Go prints a gRPC error. */
 export function goErrorText({ code, message }: GrpcStatus): string {
   return `rpc error: code = ${AUTH_FAILURE_CODES.has(code) ? GO_CODE_NAMES[code] : "Unknown"} desc = ${message}`;
 }

@@ -45,10 +45,7 @@ export type CallOutcome =
        * large response to a batch, or to a range whose caller accepts parts.
        */
       readonly chunks?: JoinedBytes;
-      /**
-       * Set for a response to a batch that is too large for one message. `bytes` is empty. The receiver must
-       * close it.
-       */
+      /** The response to a client's batch request, if it is too large for one message. `bytes` is then empty. The receiver must close the stream. */
       readonly stream?: AnswerStream;
       /**
        * Set for a large response. A receiver that uses `bytes` after the callback must call `retain`, and
@@ -67,14 +64,14 @@ export interface ResponseMemoryHandle {
 }
 
 /** The handle of a response that owns its memory, and counts against no budget. */
-const UNBUDGETED: ResponseMemoryHandle = { retain: () => {}, release: () => {} };
+const UNBUDGETED_MEMORY_HANDLE: ResponseMemoryHandle = { retain: () => {}, release: () => {} };
 
 /**
  * True if the response's memory counts against a budget. Only such a response may be kept for a slow client
  * without a separate limit.
  */
 export function isBudgeted(handle: ResponseMemoryHandle | undefined): handle is ResponseMemoryHandle {
-  return handle !== undefined && handle !== UNBUDGETED;
+  return handle !== undefined && handle !== UNBUDGETED_MEMORY_HANDLE;
 }
 
 export interface CallListener {
@@ -84,10 +81,7 @@ export interface CallListener {
    * @param outcome `undefined` if the caller has disconnected.
    */
   ended(call: RoutedCall, outcome: CallOutcome | undefined): void;
-  /**
-   * Called for a write with `ignore_value` that has taken effect, before or after `ended`. The keys are
-   * borrowed.
-   */
+  /** Called when a write with `ignore_value` has taken effect, and so has stored existing values again. It may be called before or after `ended`. The keys in `values` are valid only during the call. */
   valuesRewritten?(call: RoutedCall, values: readonly RewrittenValue[]): void;
 }
 
@@ -101,19 +95,20 @@ export interface Attempt {
 
 export interface RoutedCallFields<K extends CallKind> {
   readonly kind: K;
-  /** The client's original message. Owned by the call. */
+  /** The client's encoded request. The call owns these bytes. */
   readonly bytes: Uint8Array;
   readonly startedAt: Instant;
   /** The time at which the caller stops waiting. */
   readonly deadline: Instant;
   /** A serializable read must show at least this revision. Default: 0. */
   readonly minRevision?: number;
-  /** True if no client gets the revision of the response. */
+  /** True if the revision in the response is never shown to a client, as for the gateway's own reads. */
   readonly isRevisionHidden?: boolean | undefined;
-  /** Set if the call is traced. */
+  /** The context of the call's trace span. Set only if the call is traced. */
   readonly traceContext?: TraceContext;
-  /** Set while authentication is on. */
+  /** The authenticated user. Set only while authentication is on. */
   readonly caller?: Caller | undefined;
+  /** The common name in the client's TLS certificate. */
   readonly certifiedName?: string | undefined;
   /** The address of the client. The gateway's own calls have none. */
   readonly address?: string | undefined;
@@ -143,14 +138,17 @@ export class RoutedCall<K extends CallKind = CallKind> {
   readonly isRevisionHidden: boolean;
   readonly traceContext: TraceContext | undefined;
   readonly caller: Caller | undefined;
+  /** The common name in the client's TLS certificate. */
   readonly certifiedName: string | undefined;
   readonly address: string | undefined;
+  /** The name that a NATS client gives itself. */
   readonly service: string | undefined;
+  /** The write sequence that the client library attached, by which the leader rejects late writes. */
   readonly stamp: WriteSequence | undefined;
   readonly #listener: CallListener | undefined;
   /** The first key that the request names. */
   key = EMPTY_BYTES;
-  /** Set if the request names keys. */
+  /** The decoded request. Set only if it names keys: a range, a delete, a put or a transaction. */
   request: KeyRequest | undefined;
   /**
    * The trace context of a write that the gateway or its client has sampled. It is passed on to the watchers
@@ -158,9 +156,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
    */
   writerTrace: TraceContext | undefined;
   isWrite = false;
-  /**
-   * True for a write without keys whose order relative to the other writes of its connection doesn't matter.
-   */
+  /** True if this write may be reordered with the other writes of its connection. Only a write without keys can be independent. */
   isIndependent = false;
   /** The space in the store that is reserved for this write until it ends. */
   pendingBytes = 0;
@@ -174,17 +170,11 @@ export class RoutedCall<K extends CallKind = CallKind> {
   inParts = false;
   /** Set for a write that is part of a client's batch request. See `CallContext.batch`. */
   clientBatch: { readonly isFull: boolean } | undefined;
-  /**
-   * The extra batch cost, beyond the request's size, that is assumed for this call until its response shows
-   * the real cost.
-   */
+  /** A batch to the leader is limited by its cost, which measures work in bytes. This is the cost that is assumed for this call on top of its request size, until the response shows the real cost. */
   assumedCost = 0;
-  /**
-   * The minimum batch cost that is assumed for this call. It doesn't apply if the previous call of the same
-   * kind, connection and key prefix turned out to be cheap.
-   */
+  /** The lowest cost (work in bytes) with which this call counts in a batch. This minimum doesn't apply if a similar call was cheap: the previous one of the same kind, connection and key prefix. */
   assumedCostUnlessCheap = 0;
-  /** Set if the write must be checked right before it is sent. Returns the failure if it is refused. */
+  /** A check that must run right before the write is sent, if there is one. It returns the failure if the write is refused. */
   checkBeforeSend: (() => RequestFailure | undefined) | undefined;
   /**
    * The size of the existing values that puts with `ignore_value` have stored again. Set when the response
@@ -234,10 +224,11 @@ export class RoutedCall<K extends CallKind = CallKind> {
   /**
    * Completes the call with a response.
    *
+   * @param next For a range that has more slices: the key at which the next slice starts.
    * @param isImmutable True if `bytes` never change, so that the receiver needs no copy.
    */
   succeed(bytes: Uint8Array, next?: Uint8Array, isImmutable = false): void {
-    this.#settle({ kind: "ok", bytes, next, memoryHandle: isImmutable ? UNBUDGETED : undefined });
+    this.#settle({ kind: "ok", bytes, next, memoryHandle: isImmutable ? UNBUDGETED_MEMORY_HANDLE : undefined });
   }
 
   /**

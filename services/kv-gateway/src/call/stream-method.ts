@@ -24,7 +24,7 @@ export interface StreamSink {
    *   wait for {@link StreamCall.drained} before it sends more.
    */
   send(response: Uint8Array, followingBytes?: number): boolean;
-  /** Sends the shared responses until none remains, or until `send` would return false. */
+  /** Sends responses that share one encoded body. It stops when none remains, or when the caller reads too slowly (see `send`). */
   sendShared(shared: SharedMessages): boolean;
   /**
    * Stops reading the caller's requests until {@link resume}, which applies backpressure. Requests that were
@@ -50,10 +50,7 @@ export interface StreamCall {
   endOfRequests(): void;
   /** The caller has read everything after `send` returned false, so more can be sent. */
   drained(): void;
-  /**
-   * The stream ended, but not by the method: the caller disconnected or sent a malformed request, or the
-   * server stops.
-   */
+  /** Called when the stream has ended from outside the method: the caller has disconnected or sent a malformed request, or the server stops. */
   cancel(): void;
 }
 

@@ -35,17 +35,10 @@ import type { SliceOptions, SliceReader } from "./range-slices";
 import { touchesManyKeys } from "../../routing/call-costs";
 import { UnaryRange } from "./unary-range";
 
-/**
- * The batch cost that is assumed for an operation whose work can't be derived from its request size, such as
- * a put with `ignore_value`. A batch can hold at most 16 such operations.
- */
+/** The cost that is assumed for an operation whose request size says nothing about its work, such as a put with `ignore_value`. A cost measures a member's work in bytes, and limits the size of a request batch. A batch can hold at most 16 such operations. */
 const UNKNOWN_WORK_COST = BATCH_COST.max / 16;
 
-/**
- * The batch cost that is assumed for a put with `ignore_value` if the previous write of that kind was cheap,
- * as when a queue's worker takes small jobs. A batch can hold 128 such puts, so it rewrites no more values
- * than one transaction can.
- */
+/** The cost (a member's work, in bytes) that is assumed for a put with `ignore_value` whose stored value is probably small. That is the case if the previous such put was cheap, as when a queue's worker takes small jobs. A batch can hold 128 of these puts, so it rewrites no more values than one transaction can. */
 const SMALL_VALUE_COST = BATCH_COST.max / 128;
 
 /** One reader actor for linearizable reads and one for serializable reads. */
@@ -60,9 +53,7 @@ export interface KvReaders extends ReaderPair {
    * batch wait for the batch's whole response.
    */
   readonly long: ReaderPair;
-  /**
-   * The readers for retrying a read that a member deferred, because the read is too long to run in one step.
-   */
+  /** The readers for reads that are so long that a member must run them in several steps. The member defers such a read at the first attempt, and the gateway sends it again through these readers. */
   readonly stepped: ReaderPair;
   /**
    * The readers for reads that accept stale data. These are kept apart, so that they are not batched with
@@ -77,14 +68,18 @@ export interface KvReaders extends ReaderPair {
 }
 
 export interface KvApiDependencies {
-  /** Memory for responses that come in parts. */
+  /** Limits the memory that large range responses use in this gateway. */
   readonly responseBudget: ResponseBudget;
+  /** Checks each request and creates its call object. */
   readonly calls: ApiCalls;
+  /** The actor that sends writes to the leader in batches. */
   readonly proposer: ActorRef<WriteCall>;
+  /** Checks whether the store has space for a write. */
   readonly history: Pick<HistoryGuard, "checkWrite" | "isNearlyFull">;
   readonly readers: KvReaders;
   readonly maintenance: Pick<MaintenanceApi, "whenCompacted">;
   readonly clock: Clock;
+  /** The quotas that limit the rate of writes. */
   readonly rates?: Pick<RateQuotas, "isOn" | "appliesTo" | "admitWrite">;
 }
 
@@ -170,6 +165,7 @@ export class KvApi implements SliceReader {
     return call;
   }
 
+  /** Returns the API method that serves this kind of call in a client's batch request. */
   methodOf(kind: BatchCall["kind"]): ApiMethod {
     return kind === "delete-range" ? this.deleteRange : this[kind];
   }
@@ -185,8 +181,8 @@ export class KvApi implements SliceReader {
     return (outcome) => {
       if (outcome.kind === "failed") return done(outcome);
       const bytes = new Uint8Array(outcome.bytes);
-      maintenance.whenCompacted(revision, context.timeoutMs - (clock.now() - startedAt), (compacted) => {
-        done(compacted ? { kind: "ok", bytes } : { kind: "failed", failure: unknownOutcome("timeout") });
+      maintenance.whenCompacted(revision, context.timeoutMs - (clock.now() - startedAt), (isCompacted) => {
+        done(isCompacted ? { kind: "ok", bytes } : { kind: "failed", failure: unknownOutcome("timeout") });
       });
     };
   }
@@ -238,28 +234,28 @@ export class KvApi implements SliceReader {
     call.request = request;
     call.clientBatch = context.batch;
     call.isIndependent = kind === "compact";
-    const ignoreValuePuts = request === undefined ? 0 : countIgnoreValuePuts(request);
+    const ignoreValuePutCount = request === undefined ? 0 : countIgnoreValuePuts(request);
     call.assumedCost = request === undefined ? 0 : UNKNOWN_WORK_COST * countRangeCompares(request);
     if (touchesManyKeys(call)) call.assumedCostUnlessCheap = UNKNOWN_WORK_COST;
-    if (ignoreValuePuts > 0) {
+    if (ignoreValuePutCount > 0) {
       // A put with `ignore_value` rewrites the existing value, and only the response reveals that value's
       // size. So the limits are checked as late as possible, just before the put is sent. By then the sizes
       // from earlier responses have been counted.
       call.checkBeforeSend = () => this.#checkLimits(call, context, addsData);
       const isNearLimit =
         history.isNearlyFull || rates?.appliesTo(toPutOrTxnOp(request), context.caller) === true;
-      const isLikelySmallValue = ignoreValuePuts === 1 && !isNearLimit;
-      // Near a space or rate limit, a batch of several such writes could exceed the limit. So each write is
-      // given the cost of a full batch.
+      const isLikelySmallValue = ignoreValuePutCount === 1 && !isNearLimit;
+      // Near a space or rate limit, a batch of several such writes could exceed the limit. So each write counts as a full batch, unless the previous write of its kind was cheap.
       call.assumedCostUnlessCheap = isNearLimit ? BATCH_COST.max : call.assumedCost + UNKNOWN_WORK_COST;
-      call.assumedCost += isLikelySmallValue ? SMALL_VALUE_COST : ignoreValuePuts * UNKNOWN_WORK_COST;
+      call.assumedCost += isLikelySmallValue ? SMALL_VALUE_COST : ignoreValuePutCount * UNKNOWN_WORK_COST;
     }
-    const refusal = ignoreValuePuts > 0 ? undefined : this.#checkLimits(call, context, addsData);
+    const refusal = ignoreValuePutCount > 0 ? undefined : this.#checkLimits(call, context, addsData);
     if (refusal === undefined) proposer.tell(call);
     else Object.assign(call, { isWrite: true }).fail(refusal);
     return call;
   }
 
+  /** Checks a write against the store's free space and the rate quotas. Returns the failure if it is refused. */
   #checkLimits(call: WriteCall, context: CallContext, addsData: boolean): RequestFailure | undefined {
     const { history, rates } = this.dependencies;
     return (
@@ -283,7 +279,7 @@ function selectReader(readers: ReaderPair, serializable: boolean): ActorRef<Read
 }
 
 function firstKeyOf({ compare, success, failure }: TxnRequest): Uint8Array {
-  const first = success[0] ?? failure[0];
-  if (first === undefined || first.kind === "none") return compare[0]?.key ?? EMPTY_BYTES;
-  return first.kind === "txn" ? firstKeyOf(first.request) : first.request.key;
+  const firstOperation = success[0] ?? failure[0];
+  if (firstOperation === undefined || firstOperation.kind === "none") return compare[0]?.key ?? EMPTY_BYTES;
+  return firstOperation.kind === "txn" ? firstKeyOf(firstOperation.request) : firstOperation.request.key;
 }

@@ -42,7 +42,7 @@ export function withLearnerHealthCheck(
     // sites.
     if (directory.isLearner(homeMember)) confirmedVoter = undefined;
     if (confirmedVoter === homeMember) return range(request, context, done);
-    let call: Abandonable | undefined;
+    let rangeCall: Abandonable | undefined;
     let isAbandoned = false;
     // Ask the member itself. The gateway's cached member list may be seconds old, and may mistake a newly
     // started learner for a voter.
@@ -51,13 +51,13 @@ export function withLearnerHealthCheck(
         confirmedVoter = homeMember;
       if (isAbandoned) return;
       if (confirmedVoter === homeMember || (status === undefined && !directory.isLearner(homeMember)))
-        call = range(HEALTH_PROBE_REQUEST, context, done);
+        rangeCall = range(HEALTH_PROBE_REQUEST, context, done);
       else done({ kind: "failed", failure: definiteFailure("at-learner") });
     });
     return {
       abandon: (): void => {
         isAbandoned = true;
-        call?.abandon();
+        rangeCall?.abandon();
       },
     };
   };

@@ -11,10 +11,7 @@ import type { CallOutcome, ReadCall } from "../../call/routed-call";
 import type { Abandonable, CallContext } from "../../call/api-method";
 import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 
-/**
- * If the key-values fill at least this fraction of the buffer in which they arrived, they are passed on
- * without a copy. Otherwise they are copied.
- */
+/** A slice's key-values are passed on without a copy if they fill at least this fraction of the buffer in which they arrived. Otherwise they are copied, so that the buffer can be released. */
 const ZERO_COPY_FRACTION_MIN = 7 / 8;
 
 export interface SliceOptions {
@@ -23,10 +20,7 @@ export interface SliceOptions {
   readonly serializable: boolean;
   /** Whether the response may be large, so that other calls shouldn't share a batch with it. */
   readonly mayBeLarge: boolean;
-  /**
-   * Whether this is the retry of a range that a node deferred, because the range is too long to read in one
-   * step.
-   */
+  /** Whether the member should read the range in several steps. Set when the read is retried, after the member has deferred it as too long for one step. */
   readonly needsSteps?: boolean;
   /**
    * Whether the member should send the whole range as a multi-part response, instead of only its first slice.
@@ -67,14 +61,18 @@ export interface RangeSlicesListener {
  * revision is compacted in between.
  */
 export class RangeSlices implements Abandonable {
+  /** The client's request, in the validated form that the gateway works with. */
   readonly #decodedRequest: RangeRequest;
+  /** The client's request as a protobuf message. The request for each slice is a modified copy of it. */
   readonly #wireRequest: etcdserverpb.RangeRequest.$Properties;
   #nextKey: Uint8Array;
+  /** The revision at which all slices are read. If the client gave none, the first slice sets it. */
   #pinnedRevision: number;
   #sentKeyCount = 0;
   #totalKeyCount = 0;
+  /** True if the range has more keys than the request's limit. It becomes the response's `more` field. */
   #hasMore = false;
-  #header: Uint8Array | undefined;
+  #firstSliceHeader: Uint8Array | undefined;
   /**
    * What the next request to a member asks for: "keys" reads more keys, "one-more" checks whether a key
    * exists beyond the limit, and "count" counts the remaining keys.
@@ -103,7 +101,7 @@ export class RangeSlices implements Abandonable {
   /** Requests the next part. */
   next(): void {
     // The state at an applied revision never changes, so later slices need no quorum.
-    this.#requestSlice(this.#header === undefined ? this.#decodedRequest.serializable : true);
+    this.#requestSlice(this.#firstSliceHeader === undefined ? this.#decodedRequest.serializable : true);
   }
 
   /**
@@ -130,7 +128,7 @@ export class RangeSlices implements Abandonable {
     this.#currentSliceCall = this.kv.readSlice(
       bytes,
       { range: this.#decodedRequest, serializable, mayBeLarge: true, prefersLarge: false },
-      this.#header === undefined ? this.context : { ...this.context, mayLag: true },
+      this.#firstSliceHeader === undefined ? this.context : { ...this.context, mayLag: true },
       (outcome) => this.#onResponse(outcome, serializable),
     );
   }
@@ -140,7 +138,7 @@ export class RangeSlices implements Abandonable {
     if (outcome.kind === "failed") {
       // A "future-revision" error means that this member lags behind the member that served the first slice.
       // Retry with a linearizable read, which waits until the member has caught up.
-      const isMemberLagging = outcome.failure.code === "future-revision" && this.#header !== undefined;
+      const isMemberLagging = outcome.failure.code === "future-revision" && this.#firstSliceHeader !== undefined;
       return isMemberLagging && serializable ? this.#requestSlice(false) : this.#fail(outcome.failure);
     }
     let page: RangePage;
@@ -150,9 +148,7 @@ export class RangeSlices implements Abandonable {
       if (!(error instanceof DecodeError)) throw error;
       return this.#fail(definiteFailure("internal", error.message));
     }
-    // Releasing the response's buffer lets a member in this process reuse it for a later slice. If the
-    // buffers were left to the garbage collector, they would add up to the size of the whole range. The
-    // key-values are not copied out of the buffer, unless they fill too little of it.
+    // Release the response's buffer, so that a member in this process can reuse it for a later slice. Buffers that are left to the garbage collector would add up to the size of the whole range. If the key-values fill most of the buffer, they are not copied: the listener gets the buffer and releases it.
     const { kvs } = page;
     const isZeroCopy =
       outcome.memoryHandle !== undefined &&
@@ -163,7 +159,7 @@ export class RangeSlices implements Abandonable {
   }
 
   #processPage(page: RangePage, nextKey: Uint8Array | undefined): void {
-    this.#header ??= new Uint8Array(page.header);
+    this.#firstSliceHeader ??= new Uint8Array(page.header);
     if (this.#pinnedRevision <= 0) this.#pinnedRevision = page.revision;
     this.#totalKeyCount += page.count;
     const isCheckForMoreKeys = this.#nextRequestKind === "one-more";
@@ -174,7 +170,7 @@ export class RangeSlices implements Abandonable {
     if (nextKey === undefined) {
       this.#isFinished = true;
       return this.listener.onPart(kvs, {
-        header: this.#header,
+        header: this.#firstSliceHeader,
         more: this.#hasMore,
         count: this.#totalKeyCount,
       });

@@ -19,7 +19,7 @@ export function rangeStreamMethod(kv: KvApi): StreamMethod {
 
 class RangeStream implements StreamCall, RangeSlicesListener {
   #slices: RangeSlices | undefined;
-  #isAwaitingDrain = false;
+  #isWaitingForClientToRead = false;
 
   constructor(
     private readonly kv: KvApi,
@@ -46,13 +46,13 @@ class RangeStream implements StreamCall, RangeSlicesListener {
   endOfRequests(): void {}
 
   drained(): void {
-    if (!this.#isAwaitingDrain) return;
-    this.#isAwaitingDrain = false;
+    if (!this.#isWaitingForClientToRead) return;
+    this.#isWaitingForClientToRead = false;
     this.#slices?.next();
   }
 
   cancel(): void {
-    this.#isAwaitingDrain = false;
+    this.#isWaitingForClientToRead = false;
     this.#slices?.abandon();
   }
 
@@ -60,19 +60,19 @@ class RangeStream implements StreamCall, RangeSlicesListener {
     const canSendMore = this.#send(encodeChunkHead(kvs.length, end), kvs);
     if (end !== undefined) this.sink.end();
     else if (canSendMore) this.#slices?.next();
-    else this.#isAwaitingDrain = true;
+    else this.#isWaitingForClientToRead = true;
   }
 
   fail(failure: RequestFailure): void {
     this.sink.end(failure);
   }
 
-  #send(head: Uint8Array, kvs: Uint8Array): boolean {
+  #send(encodedChunkHead: Uint8Array, kvs: Uint8Array): boolean {
     if (this.context.takesParts === true && kvs.length > 0) {
-      this.sink.send(head, kvs.length);
+      this.sink.send(encodedChunkHead, kvs.length);
       return this.sink.send(kvs);
     }
-    const chunk = concatBytes([head, kvs]);
+    const chunk = concatBytes([encodedChunkHead, kvs]);
     releaseBuffer(kvs);
     return this.sink.send(chunk);
   }

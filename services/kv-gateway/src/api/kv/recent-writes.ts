@@ -1,5 +1,6 @@
 /** What a client has written recently. */
 export interface WriteTotals {
+  /** The bytes that the client has written under all key prefixes. */
   readonly clientBytes: number;
   /** The part of `clientBytes` that was written under one prefix. */
   readonly prefixBytes: number;
@@ -9,6 +10,7 @@ export interface WriteTotals {
   readonly prefixes: number;
 }
 
+/** The writes of one period, by client: its total bytes, and its bytes and write count for each key prefix. */
 type WritesInPeriod = Map<
   string,
   { bytes: number; readonly byPrefix: Map<string, { bytes: number; writes: number }> }
@@ -30,7 +32,7 @@ export class RecentWrites {
   #clientPrefixPairCount = 0;
   #periodStart = -Infinity;
 
-  /** Begins the next period if it is due. */
+  /** Begins the next counting period if the current one has lasted `periodMs`, or tracks too many (client, prefix) pairs. */
   rotateIfDue(now: number, periodMs: number): void {
     if (now - this.#periodStart < periodMs && this.#clientPrefixPairCount < CLIENT_PREFIX_PAIRS_MAX) return;
     if (now - this.#periodStart >= 2 * periodMs) this.#currentPeriod.clear();

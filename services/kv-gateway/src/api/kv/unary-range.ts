@@ -50,15 +50,9 @@ const ATTEMPTS_MAX = 3;
  * caller has disconnected.
  */
 const NATS_TIMEOUT_MS = 60_000;
-/**
- * If the memory budget grants nothing for this long, a response that waits for memory is streamed in parts
- * instead, provided that its caller accepts parts.
- */
+/** A stall is a time in which the memory budget grants nothing. After a stall of this length, a response that waits for memory is streamed in parts instead, if its caller accepts parts. */
 const STALL_TIMEOUT_MS = 1000;
-/**
- * A response up to this size is buffered for a client's batch request even if the memory for batch responses
- * is full.
- */
+/** A client's batch request holds several calls, whose responses the gateway buffers in limited memory. A response up to this size is buffered even if that memory is full. */
 const ALWAYS_BUFFERED_BYTES_MAX = 64 * 1024;
 const TOO_LARGE_CODES: ReadonlySet<FailureCode> = new Set(["answer-too-large", "range-too-large"]);
 
@@ -68,20 +62,23 @@ const TOO_LARGE_CODES: ReadonlySet<FailureCode> = new Set(["answer-too-large", "
  *
  * Some callers can also take a response in *parts*, which are passed on without being joined. That is slower,
  * because one member must read the whole range again. It is done in two cases: if the caller's connection
- * would hold more than half of the memory, or if the response waits for memory that slow readers hold.
+ * would hold more than half of the memory for large responses, or if the response waits for memory that slow readers hold.
  */
 export class UnaryRange implements Abandonable {
   readonly #call: UnaryRangeCall;
+  /** The read that is in progress: the request for the first slice, or the joining of all slices. */
   #currentCall: Abandonable;
+  /** The request for a multi-part response. Set once this range has fallen back to parts. */
   #partsCall: Abandonable | undefined;
-  /** Set if the response had to wait for memory. */
+  /** The memory that is reserved for reading the first slice again. Set only if the response had to wait for memory. */
   #reservation: MemoryReservation | undefined;
   /** The call's deadline. Set only for a large response, which may have to wait for memory. */
-  #deadline: Timer | undefined;
+  #deadlineTimer: Timer | undefined;
   /** True after a node has deferred this sorted range, because the range is too long to read in one step. */
   #needsSteps = false;
   /** True while the range may still fall back to a multi-part response. The fallback is tried only once. */
   #canFallBackToParts: boolean;
+  /** Switches to a multi-part response if the memory budget grants nothing for `STALL_TIMEOUT_MS`. */
   #stallTimer: Timer | undefined;
   #isAbandoned = false;
 
@@ -96,7 +93,7 @@ export class UnaryRange implements Abandonable {
 
   abandon(): void {
     this.#isAbandoned = true;
-    this.#deadline?.cancel();
+    this.#deadlineTimer?.cancel();
     this.#stopJoining();
     this.#partsCall?.abandon();
   }
@@ -121,9 +118,9 @@ export class UnaryRange implements Abandonable {
 
   #startStallTimer(): void {
     const { responseBudget, clock } = this.dependencies;
-    const { grants: grantsAtStart } = responseBudget;
+    const { grants: grantCountAtStart } = responseBudget;
     this.#stallTimer = clock.setTimer(STALL_TIMEOUT_MS, () => {
-      if (!responseBudget.hasWaiting || responseBudget.grants !== grantsAtStart)
+      if (!responseBudget.hasWaiting || responseBudget.grants !== grantCountAtStart)
         return this.#startStallTimer();
       this.#stopJoining();
       this.#requestInParts();
@@ -197,10 +194,7 @@ export class UnaryRange implements Abandonable {
     });
   }
 
-  /**
-   * True if the gateway should not buffer this response, but fetch it from the member in parts later. This
-   * applies to a large response to a client's batch request while the memory for batch responses is full.
-   */
+  /** True if the gateway should not buffer this response, but fetch it from the member in parts later. That is the case if the response is large, its call belongs to a client's batch request, and the memory for the responses to such batches is full. */
   #mustAvoidBuffering({ bytes, next }: Extract<CallOutcome, { readonly kind: "ok" }>): boolean {
     if (next === undefined && bytes.length <= ALWAYS_BUFFERED_BYTES_MAX) return false;
     return this.#call.context.batch?.isFull === true && !this.#call.request.countOnly;
@@ -215,7 +209,7 @@ export class UnaryRange implements Abandonable {
     const effectiveTimeoutMs =
       timeoutMs === Infinity && client?.protocol === "nats" ? NATS_TIMEOUT_MS : timeoutMs;
     if (effectiveTimeoutMs === Infinity) return;
-    this.#deadline ??= this.dependencies.clock.setTimer(effectiveTimeoutMs, () => {
+    this.#deadlineTimer ??= this.dependencies.clock.setTimer(effectiveTimeoutMs, () => {
       this.abandon();
       fail(this.dependencies.done, "timeout");
     });
@@ -224,7 +218,7 @@ export class UnaryRange implements Abandonable {
   #finish(outcome: CallOutcome): void {
     const isTooLarge = outcome.kind === "failed" && TOO_LARGE_CODES.has(outcome.failure.code);
     if (isTooLarge && this.#canFallBackToParts) return this.#requestInParts();
-    this.#deadline?.cancel();
+    this.#deadlineTimer?.cancel();
     this.#stallTimer?.cancel();
     this.dependencies.done(outcome);
   }
@@ -268,7 +262,7 @@ export class UnaryRange implements Abandonable {
     // callback.
     const ownedBytes = memoryHandle === undefined ? new Uint8Array(bytes) : bytes;
     this.#currentCall = { abandon: () => reservation.release() };
-    const onSettled = (refusal: ResponseRefusal | undefined): void => {
+    const onMemoryDecision = (refusal: ResponseRefusal | undefined): void => {
       if (refusal === undefined) return respondWithReservation(ownedBytes, reservation, done);
       // "gave-way" means that the response was preempted: it needed more than its reservation, and lost the
       // reservation while it waited. The response is already complete, so it is not read again. It only waits
@@ -280,7 +274,7 @@ export class UnaryRange implements Abandonable {
       reservation.release();
       fail(done, refusal);
     };
-    reservation.grow(ownedBytes.length, onSettled, true);
+    reservation.grow(ownedBytes.length, onMemoryDecision, true);
   }
 }
 
@@ -299,10 +293,7 @@ function responseSizeLimit(
   return Math.min(responseBytesMax, budget.bytesMax);
 }
 
-/**
- * Reads the slices of a large range and joins them within the memory budget. It starts again if it is
- * preempted, or its revision is compacted.
- */
+/** Reads the slices of a large range and joins them within the memory budget. The read starts again if it must give up its memory to another response (it is preempted), or if its revision is compacted. */
 class LargeRange implements Abandonable {
   #reservation: MemoryReservation;
   readonly #bytesMax: number;
@@ -348,24 +339,24 @@ class LargeRange implements Abandonable {
   #addSlice(kvs: Uint8Array, end: RangeEnd | undefined): void {
     const head = end && encodeRangeHead(end.header);
     const tail = end && encodeRangeTail(end);
-    const bytes = kvs.length + (head?.length ?? 0) + (tail?.length ?? 0);
+    const sliceBytes = kvs.length + (head?.length ?? 0) + (tail?.length ?? 0);
     const isTooLarge =
-      this.#collectedBytes + bytes > this.#bytesMax ||
-      (this.#collectedBytes > 0 && bytes > this.dependencies.connectionAllowance());
+      this.#collectedBytes + sliceBytes > this.#bytesMax ||
+      (this.#collectedBytes > 0 && sliceBytes > this.dependencies.connectionAllowance());
     if (isTooLarge) return this.#failCall(definiteFailure("answer-too-large"));
-    let isSettled = false;
-    const onSettled = (refusal: ResponseRefusal | undefined): void => {
-      isSettled = true;
+    let hasMemoryDecision = false;
+    const onMemoryDecision = (refusal: ResponseRefusal | undefined): void => {
+      hasMemoryDecision = true;
       if (this.#isFinished) return;
       if (refusal === "gave-way") return this.#restart();
       if (refusal !== undefined) return this.#failCall(definiteFailure(refusal));
-      this.#collectedBytes += bytes;
+      this.#collectedBytes += sliceBytes;
       this.#collector.add(kvs);
       if (head === undefined || tail === undefined) this.#slices.next();
       else this.#succeed(head, tail);
     };
-    this.#reservation.grow(bytes, onSettled, end !== undefined);
-    this.#hasWaitedForMemory ||= !isSettled;
+    this.#reservation.grow(sliceBytes, onMemoryDecision, end !== undefined);
+    this.#hasWaitedForMemory ||= !hasMemoryDecision;
   }
 
   #onSliceFailure(failure: RequestFailure): void {
@@ -379,7 +370,7 @@ class LargeRange implements Abandonable {
 
   /** Drops what was read, and starts again once this range has been granted as much memory as it had. */
   #restart(): void {
-    const bytes = this.#collectedBytes;
+    const droppedBytes = this.#collectedBytes;
     this.#collectedBytes = 0;
     this.#hasWaitedForMemory = false;
     this.#collector.drop();
@@ -387,7 +378,7 @@ class LargeRange implements Abandonable {
     this.#reservation.release();
     this.#reservation = this.dependencies.responseBudget.open(flowOfCall(this.call.context));
     this.#slices = this.#createSliceReader();
-    this.#reservation.reserve(bytes, () => this.#slices.next());
+    this.#reservation.reserve(droppedBytes, () => this.#slices.next());
   }
 
   #succeed(head: Uint8Array, tail: Uint8Array): void {

@@ -51,7 +51,7 @@ class KeepAliveStream implements StreamCall {
   #isPaused = false;
   /** True while the client reads the responses too slowly. */
   #isSinkFull = false;
-  #halfClosed = false;
+  #hasClientEndedRequests = false;
   #hasEnded = false;
 
   constructor(
@@ -71,18 +71,18 @@ class KeepAliveStream implements StreamCall {
 
   receive(request: Uint8Array): void {
     if (this.#hasEnded) return;
-    const outstanding: OutstandingRenewal = { call: undefined, response: undefined };
-    this.#outstandingRenewals.push(outstanding);
-    outstanding.call = this.dependencies.keepAlive(request, this.context, (outcome) => {
+    const renewal: OutstandingRenewal = { call: undefined, response: undefined };
+    this.#outstandingRenewals.push(renewal);
+    renewal.call = this.dependencies.keepAlive(request, this.context, (outcome) => {
       if (outcome.kind === "failed") return this.fail(outcome.failure);
-      outstanding.response = new Uint8Array(outcome.bytes); // copied, since it may wait for earlier responses
+      renewal.response = new Uint8Array(outcome.bytes); // copied, since it may wait for earlier responses
       this.#flushResponses();
     });
     this.#pauseOrResume();
   }
 
   endOfRequests(): void {
-    this.#halfClosed = true;
+    this.#hasClientEndedRequests = true;
     this.#flushResponses();
   }
 
@@ -112,7 +112,7 @@ class KeepAliveStream implements StreamCall {
     }
     this.#outstandingRenewals.splice(0, sentCount);
     this.#pauseOrResume();
-    if (!this.#halfClosed || this.#outstandingRenewals.length > 0) return;
+    if (!this.#hasClientEndedRequests || this.#outstandingRenewals.length > 0) return;
     this.#end();
     sink.end();
   }

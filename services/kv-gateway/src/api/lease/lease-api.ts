@@ -25,7 +25,9 @@ export interface LeaseApiDependencies {
   readonly leaseKeysReader: ActorRef<LeaseQueryCall>;
   /** Reads the state that the leader has applied, without waiting for further entries. */
   readonly leaderStateReader: ActorRef<ReadCall>;
+  /** The actor that runs serializable reads. */
   readonly serializable: ActorRef<ReadCall>;
+  /** The actor that runs linearizable reads. */
   readonly linearizable: ActorRef<ReadCall>;
   /** Returns a random positive 63-bit id. The sequence differs in every gateway and at each start. */
   readonly randomLeaseId: () => LeaseId;
@@ -79,9 +81,7 @@ export class LeaseApi {
       const renew = (): Abandonable =>
         this.dependencies.calls.send(this.dependencies.leaseReader, "keep-alive", bytes, context, done);
       const access = { id, access: "write" } as const;
-      // A renewal must not wait behind a large write, so permissions are first checked against the leader's
-      // applied state. That state has every acknowledged change of users, unless the leader was just elected.
-      // So only a refusal is checked again, with a linearizable read.
+      // A renewal must not wait behind a large write, as a linearizable read would. So the permission is first checked against the leader's applied state. That state includes every acknowledged change of users, unless the leader was just elected. A refusal may therefore be wrong, and is checked again with a linearizable read.
       const recheckRefusal: ResponseCallback = (outcome) =>
         outcome.kind === "failed" && outcome.failure.code === "timeout"
           ? done(outcome)
@@ -100,7 +100,7 @@ export class LeaseApi {
       return this.#withAccess({ id: keys ? id : NO_LEASE, access: "read" }, context, done, query);
     });
 
-  /** Returns the leases that one member knows, like a serializable read. */
+  /** Lists the leases that one member knows. Like a serializable read, the list may be stale. */
   readonly leases: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.runChecked(context, done, () => {
       decodeMessage("LeaseLeasesRequest", etcdserverpb.LeaseLeasesRequest, bytes);

@@ -30,10 +30,11 @@ const LONG_OPERATION_TIMEOUT_MS = 10 * 60_000;
 const COMPACTION_POLL_TIMEOUT_MS = 2000;
 /** The maximum time for which `Defragment` waits before it responds. */
 const DEFRAGMENT_WAIT_MS_MAX = 30_000;
-const POLL_INTERVAL_MS = 100;
+const COMPACTION_POLL_INTERVAL_MS = 100;
 /** How long `Status` waits for a lagging member to catch up. */
-const STATUS_CATCH_UP_MS = 500;
-const HASH_CATCH_UP_MS = 2000;
+const STATUS_CATCH_UP_TIMEOUT_MS = 500;
+/** How long `Hash` and `HashKV` wait for a lagging member to catch up. */
+const HASH_CATCH_UP_TIMEOUT_MS = 2000;
 
 /** The methods of etcd's Maintenance service that are about the state of one member. */
 export class MaintenanceApi {
@@ -45,6 +46,7 @@ export class MaintenanceApi {
     private readonly directory: MemberDirectory,
     private readonly tracker: LeaderTracker,
     private readonly clock: Clock,
+    /** Tracks the newest revision that this gateway has seen. */
     private readonly newestSeen: Pick<NewestRevision, "revision" | "clientVisibleRevision" | "record">,
   ) {
     this.#leaderStatus = new LeaderStatus(queries, clock);
@@ -61,17 +63,14 @@ export class MaintenanceApi {
     return this.#respondWithStatus(encodeStatus, context, done);
   };
 
-  /**
-   * Refuses every target version, since no etcd can use this cluster's data. The errors are those of etcd for
-   * an unknown target. This call has no part in a downgrade of Quorate: see docs/tasks/upgrade.md.
-   */
+  /** Serves etcd's `Downgrade` call. It refuses every target version, because no etcd can use this cluster's data. It returns the errors that etcd returns for an unknown version. Quorate's own downgrade doesn't use this call: see docs/tasks/upgrade.md. */
   readonly downgrade: ApiMethod = (request, context, done) => {
     if (!checkDecodable(etcdserverpb.DowngradeRequest, request, done)) return undefined;
     if (failIfNoLeader(context, this.tracker, done)) return undefined;
     const { action, version } = etcdserverpb.DowngradeRequest.decode(request);
     if (action !== etcdserverpb.DowngradeRequest.DowngradeAction.CANCEL) {
-      const isVersion = /^\d+\.\d+(\.\d+)?$/.test(version);
-      return fail(done, isVersion ? "bad-downgrade-target" : "bad-downgrade-version");
+      const isWellFormedVersion = /^\d+\.\d+(\.\d+)?$/.test(version);
+      return fail(done, isWellFormedVersion ? "bad-downgrade-target" : "bad-downgrade-version");
     }
     return this.#respondWithStatus(encodeNoDowngrade, context, done);
   };
@@ -124,11 +123,11 @@ export class MaintenanceApi {
     this.#awaitCompaction(revision, this.clock.now() + Math.min(timeoutMs, LONG_OPERATION_TIMEOUT_MS), done);
   }
 
-  #awaitCompaction(revision: Revision, deadline: number, done: (compacted: boolean) => void): void {
+  #awaitCompaction(revision: Revision, deadline: number, done: (isCompacted: boolean) => void): void {
     const remainingMs = deadline - this.clock.now();
     if (remainingMs <= 0) return done(false);
     const pollAgain = (): void => {
-      this.clock.setTimer(Math.min(POLL_INTERVAL_MS, remainingMs), () =>
+      this.clock.setTimer(Math.min(COMPACTION_POLL_INTERVAL_MS, remainingMs), () =>
         this.#awaitCompaction(revision, deadline, done),
       );
     };
@@ -136,29 +135,29 @@ export class MaintenanceApi {
     if (member === undefined) return pollAgain();
     const timeoutMs = Math.min(remainingMs, COMPACTION_POLL_TIMEOUT_MS);
     this.queries.maintenance(member, { kind: "compacted", revision }, timeoutMs, (response) => {
-      const isDone =
+      const isCompactionFinished =
         response !== "absent" && response?.kind === "results" && response.results[0]?.ok === true;
-      if (isDone) done(true);
+      if (isCompactionFinished) done(true);
       else pollAgain();
     });
   }
 
   #respondWithStatus(encode: StatusEncoder, { timeoutMs }: CallContext, done: ResponseCallback): undefined {
     const deadline = this.clock.now() + Math.min(timeoutMs, this.options.requestTimeoutMs);
-    const revision = this.newestSeen.clientVisibleRevision;
+    const clientVisibleRevision = this.newestSeen.clientVisibleRevision;
     const respond = (status: NodeStatus): void => {
       this.newestSeen.record(status.revision);
       // Monitoring also needs the status of a member that can't catch up. Such a status is reported with the
       // newest revision that clients have seen, and its applied index still shows the lag.
       const reportedStatus =
-        status.revision >= revision ? status : { ...status, revision: revision as Revision };
+        status.revision >= clientVisibleRevision ? status : { ...status, revision: clientVisibleRevision as Revision };
       done({ kind: "ok", bytes: encode(reportedStatus) });
     };
     this.#leaderStatus.find(this.#candidateMembers(), deadline, (status) => {
       if (status === undefined) return fail(done, "member-unreachable");
-      const waitMs = Math.min(STATUS_CATCH_UP_MS, (deadline - this.clock.now()) / 3);
-      if (status.revision >= revision || waitMs < 1) return respond(status);
-      this.queries.waitForRevision(status.memberId, revision, waitMs, (hasReached) => {
+      const waitMs = Math.min(STATUS_CATCH_UP_TIMEOUT_MS, (deadline - this.clock.now()) / 3);
+      if (status.revision >= clientVisibleRevision || waitMs < 1) return respond(status);
+      this.queries.waitForRevision(status.memberId, clientVisibleRevision, waitMs, (hasReached) => {
         if (hasReached)
           this.queries.status(status.memberId, waitMs, (newerStatus) => respond(newerStatus ?? status));
         else respond(status);
@@ -168,11 +167,11 @@ export class MaintenanceApi {
   }
 
   #hash(query: RawMaintenanceQuery, context: CallContext, done: ResponseCallback): undefined {
-    const recordRevision: ResponseCallback = (outcome) => {
+    const recordRevisionAndRespond: ResponseCallback = (outcome) => {
       if (outcome.kind === "ok") this.newestSeen.record(decodeHeaderRevision(outcome.bytes));
       done(outcome);
     };
-    return this.sendQuery(query, context, recordRevision, this.newestSeen.revision);
+    return this.sendQuery(query, context, recordRevisionAndRespond, this.newestSeen.revision);
   }
 
   /**
@@ -221,7 +220,7 @@ export class MaintenanceApi {
     this.queries.waitForRevision(
       member,
       minRevision,
-      Math.min(HASH_CATCH_UP_MS, remainingMs() / 2),
+      Math.min(HASH_CATCH_UP_TIMEOUT_MS, remainingMs() / 2),
       (hasReached) => (hasReached || remainingCandidates.length === 0 ? send() : tryNext()),
     );
   }
@@ -238,6 +237,7 @@ export class MaintenanceApi {
 
 interface PendingQuery {
   readonly query: RawMaintenanceQuery;
+  /** The revision that the member should reach before it gets the query. 0 means no wait. */
   readonly minRevision: number;
   readonly deadline: number;
 }
@@ -257,6 +257,7 @@ function toResponseHeader({
   return { clusterId: wireId(clusterId), memberId: wireId(memberId), raftTerm: term, revision };
 }
 
+/** Encodes the response to a request that cancels a downgrade. No downgrade is ever in progress. */
 function encodeNoDowngrade(status: NodeStatus): Uint8Array {
   return etcdserverpb.DowngradeResponse.encode({
     header: toResponseHeader(status),

@@ -15,7 +15,7 @@ export interface SnapshotApiDependencies extends SnapshotDependencies {
 }
 
 /** The maximum number of snapshots that run at the same time. Each needs disk space for a temporary file. */
-const SNAPSHOTS_MAX = 2;
+const CONCURRENT_SNAPSHOTS_MAX = 2;
 
 /**
  * `Maintenance.Snapshot`: sends the store as an etcd database file, in messages of 32 KiB followed by a
@@ -41,7 +41,7 @@ export class SnapshotApi {
         if (stream !== undefined) return;
         if (context.requireLeader && this.dependencies.tracker.isLeaderMissing)
           return sink.end(definiteFailure("no-leader"));
-        if (this.#streams.size >= SNAPSHOTS_MAX) return sink.end(definiteFailure("too-many-requests"));
+        if (this.#streams.size >= CONCURRENT_SNAPSHOTS_MAX) return sink.end(definiteFailure("too-many-requests"));
         const { directory } = this.options;
         const newStream = new SnapshotStream(
           { directory, candidates: this.#candidateMembers(), startAfter: this.#lastConversion },
@@ -67,18 +67,15 @@ export class SnapshotApi {
     for (const stream of [...this.#streams]) stream.stop();
   }
 
-  /**
-   * Records a snapshot in the cluster's timeline, because many operators back up with
-   * `etcdctl snapshot save`.
-   */
+  /** Records a snapshot as a backup in the cluster's timeline (its list of notable events), because many operators back up with `etcdctl snapshot save`. */
   #recordInTimeline(outcome: RequestFailure | "sent", client = "a client"): void {
     const { queries, directory, randomTransferId } = this.dependencies;
-    const eventBase = { id: `snapshot/${randomTransferId()}`, time: Date.now() };
+    const eventIdAndTime = { id: `snapshot/${randomTransferId()}`, time: Date.now() };
     const event =
       outcome === "sent"
-        ? ({ ...eventBase, kind: "backup", text: `a snapshot was sent to ${client}` } as const)
+        ? ({ ...eventIdAndTime, kind: "backup", text: `a snapshot was sent to ${client}` } as const)
         : ({
-            ...eventBase,
+            ...eventIdAndTime,
             kind: "backup-failed",
             text: `a snapshot for ${client} failed: ${toClientStatus(outcome).message}`,
           } as const);

@@ -30,7 +30,7 @@ export interface SnapshotDependencies {
   readonly clock: Clock;
   readonly queries: NodeQueries;
   readonly tracker: LeaderTracker;
-  /** Returns 53 random bits. */
+  /** Returns a random 53-bit id for a transfer of a member's state. */
   readonly randomTransferId: () => number;
 }
 
@@ -39,8 +39,9 @@ const BLOB_BYTES = 32 * 1024;
 const FILE_READ_BYTES = 16 * BLOB_BYTES;
 /** The etcd storage version of the file that `etcd-snapshot.ts` writes. */
 const STORAGE_VERSION = "3.5.0";
+/** The timeout of a read barrier, which confirms that a member has applied every acknowledged write. */
 const READ_BARRIER_TIMEOUT_MS = 1000;
-/** The longest wait for a member that lags, and the pause between two attempts, in milliseconds. */
+/** The timing of the search for a member that has caught up, in milliseconds. `max` is the longest total wait, and `pause` is the pause between two attempts. */
 const CATCH_UP_MS = { max: 30_000, pause: 200 };
 /**
  * The options for transferring a member's state to the gateway. There is no rate limit, because a client is
@@ -53,6 +54,7 @@ const TRANSFER_OPTIONS = {
   retryAfterMs: 2000,
   giveUpMs: 15_000,
 };
+/** The default limit on the memory for sorting while the snapshot file is written. */
 const SORT_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
@@ -63,7 +65,7 @@ const SORT_BYTES_MAX = 16 * 1024 * 1024;
  * The stream ends with a digest or with a failure, so a client can't mistake a part for the whole.
  */
 export class SnapshotStream {
-  #source: StateChunks | undefined;
+  #memberStateChunks: StateChunks | undefined;
   #cancelled = false;
   #resumeSending: (() => void) | undefined;
   readonly #conversionDone = Promise.withResolvers<void>();
@@ -104,7 +106,7 @@ export class SnapshotStream {
   cancel(): void {
     this.#cancelled = true;
     this.#clientLeft.resolve();
-    this.#source?.[Symbol.dispose]();
+    this.#memberStateChunks?.[Symbol.dispose]();
     this.#resumeSending?.();
   }
 
@@ -123,15 +125,15 @@ export class SnapshotStream {
       const source = await this.#openMemberState();
       if (!(source instanceof StateChunks)) return source;
       await using file = await SpoolFile.create(this.options.directory);
-      const bytes = await this.#writeFile(file, source);
+      const fileBytes = await this.#writeFile(file, source);
       this.#conversionDone.resolve();
-      await this.#send(file, bytes);
+      await this.#send(file, fileBytes);
       return undefined;
     } catch (error) {
       if (error instanceof StateLostError) return definiteFailure("member-unreachable");
       return definiteFailure("internal", `the snapshot could not be made: ${messageOf(error)}`);
     } finally {
-      this.#source?.[Symbol.dispose]();
+      this.#memberStateChunks?.[Symbol.dispose]();
       this.#conversionDone.resolve();
     }
   }
@@ -163,14 +165,14 @@ export class SnapshotStream {
       if (this.#cancelled) return definiteFailure("stopped");
       if (!isEligible) continue;
       const { randomTransferId } = this.dependencies;
-      this.#source = new StateChunks(
+      this.#memberStateChunks = new StateChunks(
         { ...TRANSFER_OPTIONS, member, transfer: randomTransferId() },
         this.dependencies,
       );
-      const response = await this.#source.open();
-      if (response === "open") return this.#source;
+      const response = await this.#memberStateChunks.open();
+      if (response === "open") return this.#memberStateChunks;
       wasAnyMemberBusy ||= response === "busy";
-      this.#source[Symbol.dispose]();
+      this.#memberStateChunks[Symbol.dispose]();
     }
     return wasAnyMemberBusy ? definiteFailure("too-many-requests") : undefined;
   }
@@ -190,14 +192,14 @@ export class SnapshotStream {
     return await snapshot.end();
   }
 
-  async #send(file: SpoolFile, bytes: number): Promise<void> {
+  async #send(file: SpoolFile, fileBytes: number): Promise<void> {
     const digest = createHash("sha256");
-    for (let offset = 0; offset < bytes; offset += FILE_READ_BYTES) {
-      const part = await file.read(offset, Math.min(FILE_READ_BYTES, bytes - offset));
+    for (let offset = 0; offset < fileBytes; offset += FILE_READ_BYTES) {
+      const part = await file.read(offset, Math.min(FILE_READ_BYTES, fileBytes - offset));
       digest.update(part);
-      for (let position = 0; position < part.length; position += BLOB_BYTES) {
-        const blob = part.subarray(position, position + BLOB_BYTES);
-        await this.#sendBlob(blob, bytes - offset - position - blob.length);
+      for (let offsetInPart = 0; offsetInPart < part.length; offsetInPart += BLOB_BYTES) {
+        const blob = part.subarray(offsetInPart, offsetInPart + BLOB_BYTES);
+        await this.#sendBlob(blob, fileBytes - offset - offsetInPart - blob.length);
         if (this.#cancelled) return;
       }
     }

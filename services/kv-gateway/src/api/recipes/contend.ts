@@ -11,8 +11,9 @@ export interface ContendRequest {
   /** The name of the lock or the election. */
   readonly name: Uint8Array;
   readonly lease: LeaseId;
+  /** The value to store under the contender's key. */
   readonly value: Uint8Array;
-  /** If true and the lease already has a key in the queue of contenders, that key's value is replaced. */
+  /** Whether `value` replaces the stored value if the lease already has a key in the queue of contenders. */
   readonly overwritesValue: boolean;
   /** The failure to report if the contender's key is deleted. */
   readonly keyLostFailure: FailureCode;
@@ -21,7 +22,7 @@ export interface ContendRequest {
 /** The result of winning a lock or an election: the contender that now holds the lock or is the leader. */
 export interface ContendResult {
   readonly contender: Contender;
-  /** The header of the response that created the key. */
+  /** The header of the response to the write that put the contender's key into the queue. */
   readonly joinHeader: ResponseHeader;
   /** The header of the response which showed that the contender's key is first in the queue. */
   readonly header: ResponseHeader;
@@ -38,13 +39,9 @@ export interface ContendDependencies {
 }
 
 /**
- * Queues a key for the lease, and waits until the lease holds the lock or wins the election. The queue logic
- * is the client library's `ContenderQueue`. This function adds the gateway's caller identity and failure
- * codes.
+ * Adds a key with the request's lease to the queue of a lock or an election, and waits until that key is first. The queue logic is the client library's `ContenderQueue`. This function adds the gateway's caller identity and failure codes.
  *
- * If the call fails or the caller disconnects, the key is deleted. As in etcd, this includes a key that an
- * earlier call created, unless that key was already first in the queue. If the client has retried the call,
- * the key is left for the retry.
+ * If the call fails or the caller disconnects, the key is deleted. As in etcd, this includes a key that an earlier call created, unless that key was already first in the queue. If the client has retried the call, the key is left for the retry.
  */
 export async function contend(
   { name, lease, value, overwritesValue, keyLostFailure }: ContendRequest,
@@ -75,16 +72,13 @@ export async function contend(
   }
 }
 
-/**
- * Returns an id for the lock or election queue entry that a request waits for, so that a retry of the request
- * can be recognized. A request without a lease has no id, because every such request gets a new queue entry.
- */
+/** Returns the id of the entry that a request gets in the queue of a lock or an election. A retry of the request has the same id, and is recognized by it. A request without a lease has no id, because every such request gets a new queue entry. */
 export function queueEntryId({
   name,
   lease,
 }: Pick<v3lockpb.LockRequest, "name" | "lease">): string | undefined {
-  const id = signedId(lease);
-  return id === 0n ? undefined : `${id} ${binaryString(name)}`;
+  const leaseId = signedId(lease);
+  return leaseId === 0n ? undefined : `${leaseId} ${binaryString(name)}`;
 }
 
 /** Deletes the contender's key, unless the key has since been deleted and created again. Safe to repeat. */

@@ -4,6 +4,7 @@ import type { WatchStream } from "../watch/watch-stream";
 import { createRequest } from "./wire-messages";
 import { RecipeError, abortablePromise } from "./recipe-store";
 
+/** The callbacks that settle the promise of a call which waits for a deletion. */
 interface Waiter {
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;

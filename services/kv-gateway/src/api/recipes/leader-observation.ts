@@ -21,9 +21,9 @@ import { wireHeader, wireKeyValue } from "./wire-messages";
  */
 export class LeaderObservation implements StreamCall {
   readonly #abortController = new AbortController();
-  readonly #deadline: Timer | undefined;
+  readonly #deadlineTimer: Timer | undefined;
   #leaderWatch: LeaderWatch | undefined;
-  #onDrained: () => void = () => undefined;
+  #resumeSending: () => void = () => undefined;
 
   constructor(
     private readonly context: CallContext,
@@ -33,7 +33,7 @@ export class LeaderObservation implements StreamCall {
     private readonly sink: StreamSink,
   ) {
     if (context.timeoutMs > TIMER_MS_MAX) return;
-    this.#deadline = clock.setTimer(context.timeoutMs, () => this.#end(definiteFailure("deadline-exceeded")));
+    this.#deadlineTimer = clock.setTimer(context.timeoutMs, () => this.#end(definiteFailure("deadline-exceeded")));
   }
 
   /**
@@ -60,14 +60,14 @@ export class LeaderObservation implements StreamCall {
   }
 
   drained(): void {
-    this.#onDrained();
+    this.#resumeSending();
   }
 
   cancel(): void {
     this.#abortController.abort();
-    this.#deadline?.cancel();
+    this.#deadlineTimer?.cancel();
     this.#leaderWatch?.end();
-    this.#onDrained();
+    this.#resumeSending();
   }
 
   #startObserving(name: Uint8Array): void {
@@ -96,7 +96,7 @@ export class LeaderObservation implements StreamCall {
       if (this.#isEnded) return;
       const response = { header: wireHeader(header), kv: wireKeyValue(keyValue) };
       if (this.sink.send(v3electionpb.LeaderResponse.encode(response).finish())) continue;
-      await new Promise<void>((resolve) => (this.#onDrained = resolve));
+      await new Promise<void>((resolve) => (this.#resumeSending = resolve));
     }
   }
 

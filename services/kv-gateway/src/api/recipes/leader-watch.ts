@@ -28,9 +28,12 @@ export interface ObservedEvent extends LeaderEvent {
 export class LeaderWatch {
   readonly #stream: WatchStream | undefined;
   readonly #events = new Deque<ObservedEvent>();
+  /** The id of the current watcher. Each call of `events` uses a new id. */
   #watchId = 0n;
+  /** Set to the store's compact revision if a compaction has cancelled the current watcher. */
   #compactRevision: number | undefined;
   #permissionRefusal: FailureCode | undefined;
+  /** Wakes the `events` generator while it waits for a response. */
   #wakeReader: () => void = () => undefined;
   #isEnded = false;
 
@@ -40,8 +43,7 @@ export class LeaderWatch {
     { requireLeader, watchable }: Pick<CallContext, "requireLeader" | "watchable">,
     private readonly failed: (failure: RequestFailure) => void,
   ) {
-    // The client sees the successive watchers as one watch, which may outlive its token. So each new watcher
-    // gets the permission check for an already open watch.
+    // The client sees the successive watchers as one watch, which may outlive the client's token. So a new watcher is checked with `checkOpenWatch`, as if it had been open all along.
     const checkRange: WatchableRanges["checkOpenWatch"] = (range) =>
       (this.#permissionRefusal ??= watchable?.checkOpenWatch(range));
     this.#stream = watch.open(
@@ -104,10 +106,10 @@ export class LeaderWatch {
       return false;
     }
     if (response.created && response.canceled) {
-      const quota = parseQuotaDetails(response.failureDetails);
+      const quotaRefusal = parseQuotaDetails(response.failureDetails);
       this.failed({
-        ...definiteFailure(quota ? "quota-exceeded" : "too-many-streams", response.cancelReason),
-        quota,
+        ...definiteFailure(quotaRefusal ? "quota-exceeded" : "too-many-streams", response.cancelReason),
+        quota: quotaRefusal,
       });
       return false;
     }

@@ -15,29 +15,24 @@ import { RecipeError, REPLACED_BY_RETRY, type Caller, type RecipeStore } from ".
 /** The maximum delay of a Node.js timer, about 24 days. A longer timeout is treated as no timeout. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/**
- * The maximum number of callers (a request and its retries) that wait for the same entry in a lock's or
- * election's queue. Each waiting caller keeps its request in memory.
- */
+/** The maximum number of callers that wait for the same entry in the queue of a lock or an election. These callers are a request and its retries. Each of them keeps its request in memory. */
 const CALLERS_PER_ENTRY_MAX = 16;
 
 /** A running lock or election call, with the callbacks that wait for its response, oldest first. */
 interface RunningCall {
+  /** Aborts the call. */
   readonly call: AbortController;
   readonly callers: ResponseCallback[];
 }
 
-interface MessageType<Request> {
+interface RequestDecoder<Request> {
   decode(bytes: Uint8Array): Request;
 }
 
 /**
- * Runs the calls of the Lock and Election services. It limits their number, and aborts a call when its caller
- * disconnects, its deadline passes or the gateway stops. An aborted call counts towards the limit until its
- * key has been deleted.
+ * Runs the calls of the Lock and Election services. It limits their number, and aborts a call when its caller disconnects, its deadline passes or the gateway stops. An aborted call counts towards the limit until its key has been deleted.
  *
- * NATS doesn't report when a caller without a deadline gives up and retries. So a retry replaces the earlier
- * call, and both callers get the retry's response.
+ * A caller over NATS may give up and retry, and NATS doesn't report that. Without a deadline, its earlier call would keep waiting. So a retry replaces the earlier call, and both callers get the retry's response.
  */
 export class RecipeCalls {
   readonly #runningCalls = new Set<AbortController>();
@@ -64,36 +59,36 @@ export class RecipeCalls {
   }
 
   /**
-   * Creates an API method.
+   * Creates an API method of the Lock or Election service.
    *
    * @param run Must stop when the caller's signal is aborted.
    * @param queueEntryId Returns the same string for a request and its retries.
    */
   method<Request>(
-    name: string,
-    type: MessageType<Request>,
+    requestTypeName: string,
+    requestDecoder: RequestDecoder<Request>,
     run: (request: Request, caller: Caller) => Promise<Uint8Array>,
     queueEntryId?: (request: Request) => string | undefined,
   ): ApiMethod {
     return (bytes, context, done) =>
       this.calls.runChecked(context, done, () => {
-        const request = decodeMessage(name, type, bytes);
+        const request = decodeMessage(requestTypeName, requestDecoder, bytes);
         if (this.#isStopping) return "stopped";
         const mayDisconnectUnnoticed =
           context.client?.protocol === "nats" && context.timeoutMs > TIMER_MS_MAX;
         const entryId = mayDisconnectUnnoticed ? queueEntryId?.(request) : undefined;
-        const retryKey = entryId && JSON.stringify([name, context.caller?.user, entryId]);
+        const retryKey = entryId && JSON.stringify([requestTypeName, context.caller?.user, entryId]);
         const earlierCall = retryKey === undefined ? undefined : this.#replaceableCalls.get(retryKey);
         if (earlierCall === undefined && this.#callAndCleanupCount >= this.callsMax)
           return "too-many-requests";
-        const running = {
+        const runningCall = {
           call: new AbortController(),
           callers: [...(earlierCall?.callers.splice(0) ?? []), done],
         };
         earlierCall?.call.abort(REPLACED_BY_RETRY);
-        if (running.callers.length > CALLERS_PER_ENTRY_MAX)
-          fail(running.callers.shift()!, "deadline-exceeded");
-        return this.#startCall((caller) => run(request, caller), context, running, retryKey);
+        if (runningCall.callers.length > CALLERS_PER_ENTRY_MAX)
+          fail(runningCall.callers.shift()!, "deadline-exceeded");
+        return this.#startCall((caller) => run(request, caller), context, runningCall, retryKey);
       });
   }
 
@@ -128,22 +123,22 @@ export class RecipeCalls {
   #startCall(
     run: (caller: Caller) => Promise<Uint8Array>,
     context: CallContext,
-    running: RunningCall,
+    runningCall: RunningCall,
     retryKey: string | undefined,
   ): Abandonable {
-    const { call, callers } = running;
-    if (retryKey !== undefined) this.#replaceableCalls.set(retryKey, running);
+    const { call, callers } = runningCall;
+    if (retryKey !== undefined) this.#replaceableCalls.set(retryKey, runningCall);
     this.#runningCalls.add(call);
     const { timeoutMs } = context;
-    const deadline =
+    const deadlineTimer =
       timeoutMs > TIMER_MS_MAX
         ? undefined
         : this.clock.setTimer(timeoutMs, () => call.abort(RecipeError.of("deadline-exceeded")));
     const settle = (createOutcome: () => CallOutcome): void => {
       this.#runningCalls.delete(call);
-      if (retryKey !== undefined && this.#replaceableCalls.get(retryKey) === running)
+      if (retryKey !== undefined && this.#replaceableCalls.get(retryKey) === runningCall)
         this.#replaceableCalls.delete(retryKey);
-      deadline?.cancel();
+      deadlineTimer?.cancel();
       for (const done of callers.splice(0)) done(createOutcome());
     };
     run({ context, signal: call.signal }).then(

@@ -70,9 +70,9 @@ export interface RecipeStoreDependencies {
  * gateway doesn't renew that lease.
  */
 const SESSION_TTL_SECONDS = 60;
-const RETRY_MS = 250;
+const RETRY_DELAY_MS = 250;
 
-type ResponseType<T> = { decode(bytes: Uint8Array): T };
+type ResponseDecoder<T> = { decode(bytes: Uint8Array): T };
 
 /**
  * Wraps the gateway's KV and Lease services for the Lock and Election services. The methods return promises,
@@ -125,7 +125,7 @@ export class RecipeStore {
       } catch (error) {
         if (!isTemporary(error)) throw error;
       }
-      await this.#pause(RETRY_MS, signal);
+      await this.#pause(RETRY_DELAY_MS, signal);
     }
   }
 
@@ -183,7 +183,7 @@ export function abortablePromise<T>(
 function callMethod<Response, Result>(
   method: ApiMethod,
   bytes: Uint8Array,
-  type: ResponseType<Response>,
+  responseDecoder: ResponseDecoder<Response>,
   convert: (response: Response) => Result,
   { context, signal }: { readonly context: CallContext; readonly signal: AbortSignal | undefined },
 ): Promise<Result> {
@@ -201,7 +201,7 @@ function callMethod<Response, Result>(
       try {
         // Copy the bytes: they are valid only during this callback, and the decoded message keeps views into
         // them.
-        resolve(convert(decodeMessage("response", type, new Uint8Array(outcome.bytes))));
+        resolve(convert(decodeMessage("response", responseDecoder, new Uint8Array(outcome.bytes))));
       } catch (error) {
         reject(error as Error);
       }
@@ -210,10 +210,7 @@ function callMethod<Response, Result>(
   });
 }
 
-/**
- * Marks a KV failure as passed on by the Lock or Election service. As in etcd, the client then sees the
- * status code UNKNOWN. The failure "stopped" is not marked, and keeps its code.
- */
+/** Marks a failure of the KV service as indirect: it reaches the client through the Lock or Election service. As in etcd, the client then sees the status code UNKNOWN. The failure "stopped" is not marked, and keeps its code. */
 function asIndirectFailure(failure: RequestFailure): RequestFailure {
   return failure.code === "stopped" ? failure : { ...failure, indirect: true };
 }

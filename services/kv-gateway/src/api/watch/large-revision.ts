@@ -8,6 +8,7 @@ import { encodeEvents, RESPONSE_HEAD_BYTES_MAX, type ResponseFormat } from "./re
 export interface LargeRevisionOptions {
   readonly revision: Revision;
   readonly flow: FlowKey;
+  /** Whether the client gets the revision as fragments, as one response in parts, or as one whole response. */
   readonly form: ResponseFormat;
   /** The largest response that the client accepts, in bytes. */
   readonly responseBytesMax: number;
@@ -73,13 +74,13 @@ export class LargeRevision {
     if (this.#isReleased) return onAdded(undefined);
     const { form } = this.options;
     const parts = encodeEvents(events, form);
-    const onSettled = (refusal: ResponseRefusal | undefined): void => {
+    const onMemoryDecision = (refusal: ResponseRefusal | undefined): void => {
       if (refusal === undefined) pushAll(this.#parts, parts);
       else if (form.kind === "whole") return onAdded(refusal);
       else this.release();
       onAdded(undefined);
     };
-    this.#reservation.grow(watchEventsSize(events), onSettled, isLast);
+    this.#reservation.grow(watchEventsSize(events), onMemoryDecision, isLast);
   }
 
   /** Removes and returns the buffered, encoded events. */

@@ -24,7 +24,9 @@ export function inSequence(
 
 interface Step {
   readonly run: () => void;
+  /** True once the step's wait is over, or if it has none. */
   isReady: boolean;
+  /** Cancels the step's wait. */
   cancel?: () => void;
 }
 

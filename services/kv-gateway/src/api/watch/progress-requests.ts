@@ -1,9 +1,6 @@
 import { BackOff, type Clock, type Timer } from "@quorate/base";
 
-/**
- * The backoff for repeating a watch progress request. The fan-out usually lags by only one message, but a
- * fan-out that has lost contact with the leader may lag for a long time.
- */
+/** The backoff for repeating a watch progress request while the fan-out lags. It starts short, because the fan-out usually lags by only one message. It grows, because a fan-out that has lost contact with the leader may lag for a long time. */
 const BACK_OFF = { firstMs: 2, maxMs: 500 };
 /**
  * The maximum number of waiting progress requests. At the limit, a new request replaces the newest waiting
@@ -17,7 +14,7 @@ const WAITING_REQUESTS_MAX = 64;
  * request is repeated until the fan-out has caught up.
  */
 export class ProgressRequests {
-  /** The revision that each waiting request needs, in rising order. */
+  /** For each waiting progress request, the lowest revision that its response may have. In rising order. */
   #requiredRevisions: number[] = [];
   readonly #backOff = new BackOff(BACK_OFF);
   #retryTimer: Timer | undefined;

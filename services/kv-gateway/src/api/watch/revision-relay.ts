@@ -9,6 +9,7 @@ import {
 } from "./revision-response-builder";
 
 export interface RevisionRelayOptions {
+  /** The watcher's key range and options. */
   readonly spec: WatcherSpec;
   readonly revision: Revision;
   /** The number of events that this watcher got when the revision was read for the first time. */
@@ -17,7 +18,7 @@ export interface RevisionRelayOptions {
 }
 
 export interface RevisionRelayDependencies {
-  readonly connect: (consumer: (items: readonly WatchItem[], delivery: number) => void) => WatchConnection;
+  readonly connect: (consumer: (items: readonly WatchItem[], deliveryNumber: number) => void) => WatchConnection;
   /** Called when events have arrived, so that `RevisionRelay.next` may return more parts. */
   readonly arrived: () => void;
   /**
@@ -28,19 +29,13 @@ export interface RevisionRelayDependencies {
 }
 
 /**
- * Reads a revision that didn't fit into memory a second time, and forwards its events as fast as the client
- * reads them. The first read was needed to learn the total size, because gRPC sends a message's length before
- * the message.
+ * Reads a revision again if its events didn't fit into memory, and forwards them as fast as the client reads. The first read was needed to learn the total size, because gRPC sends a message's length before the message.
  *
- * The relay opens its own stream from a fan-out. The flow-control window of the client's stream may be full
- * of later events, which are waiting for this revision.
+ * The relay opens its own stream from a fan-out. It can't use the client's stream, whose flow-control window may be full of later events that wait for this revision.
  */
 export class RevisionRelay {
   readonly #connection: WatchConnection;
-  /**
-   * The response parts that wait to be written. After the parts of each delivery from the fan-out comes that
-   * delivery's number, which is acknowledged when it is reached.
-   */
+  /** The response parts that wait to be written. A number in the queue marks the end of a delivery (a batch of events from the fan-out). When `next` reaches the number, it acknowledges that delivery to the fan-out. */
   readonly #outputQueue = new Deque<WatchResponsePart | number>();
   #remainingEventCount: number;
 
@@ -49,7 +44,7 @@ export class RevisionRelay {
     private readonly dependencies: RevisionRelayDependencies,
   ) {
     this.#remainingEventCount = options.events;
-    this.#connection = dependencies.connect((items, delivery) => this.#receive(items, delivery));
+    this.#connection = dependencies.connect((items, deliveryNumber) => this.#receive(items, deliveryNumber));
     this.#connection.create(options.spec, options.revision);
   }
 
@@ -65,9 +60,9 @@ export class RevisionRelay {
 
   /** Removes and returns the next response part to write, or `undefined` if no part has arrived yet. */
   next(): WatchResponsePart | undefined {
-    let next = this.#outputQueue.shift();
-    for (; typeof next === "number"; next = this.#outputQueue.shift()) this.#connection.consumed(next);
-    return next;
+    let queueItem = this.#outputQueue.shift();
+    for (; typeof queueItem === "number"; queueItem = this.#outputQueue.shift()) this.#connection.consumed(queueItem);
+    return queueItem;
   }
 
   /** Closes the relay's stream from the fan-out. Idempotent. */
@@ -75,7 +70,7 @@ export class RevisionRelay {
     this.#connection.close();
   }
 
-  #receive(items: readonly WatchItem[], delivery: number): void {
+  #receive(items: readonly WatchItem[], deliveryNumber: number): void {
     if (items.length === 0) return;
     for (const item of items) {
       if (this.#remainingEventCount === 0) break;
@@ -85,7 +80,7 @@ export class RevisionRelay {
       }
     }
     if (this.#remainingEventCount === 0) this.close();
-    else this.#outputQueue.push(delivery);
+    else this.#outputQueue.push(deliveryNumber);
     this.dependencies.arrived();
   }
 

@@ -25,8 +25,8 @@ export type ResponseFormat =
  * Encodes events without the other fields of their response. Returns one array for each fragment, or one for
  * all events.
  */
-export function encodeEvents(events: readonly Uint8Array[], form: ResponseFormat): Uint8Array[] {
-  const eventGroups = form.kind === "fragments" ? splitIntoFragments(events, form.bytesMax) : [events];
+export function encodeEvents(events: readonly Uint8Array[], format: ResponseFormat): Uint8Array[] {
+  const eventGroups = format.kind === "fragments" ? splitIntoFragments(events, format.bytesMax) : [events];
   return eventGroups.map(encodeWatchEvents).filter(({ length }) => length > 0);
 }
 
@@ -37,7 +37,10 @@ export function encodeEvents(events: readonly Uint8Array[], form: ResponseFormat
 export class RevisionResponseBuilder {
   #remainingBytes: number;
 
-  /** @param encodeHead Encodes a response without events. */
+  /**
+   * @param bytes The total size of the revision's encoded events.
+   * @param encodeHead Encodes a response without events.
+   */
   constructor(
     readonly form: ResponseFormat,
     private readonly bytes: number,
@@ -54,18 +57,18 @@ export class RevisionResponseBuilder {
   /**
    * Returns the response parts for the next events.
    *
-   * @param encoded The next results of {@link encodeEvents}. For the format "whole": all of them.
+   * @param encodedEventGroups The next results of {@link encodeEvents}. For the format "whole": all of them.
    */
-  buildParts(encoded: readonly Uint8Array[]): WatchResponsePart[] {
+  buildParts(encodedEventGroups: readonly Uint8Array[]): WatchResponsePart[] {
     const { form, encodeHead } = this;
-    if (form.kind === "whole") return [{ response: Buffer.concat([encodeHead(false), ...encoded]) }];
-    return encoded.flatMap((events): WatchResponsePart[] => {
-      const isFirst = this.#remainingBytes === this.bytes;
+    if (form.kind === "whole") return [{ response: Buffer.concat([encodeHead(false), ...encodedEventGroups]) }];
+    return encodedEventGroups.flatMap((events): WatchResponsePart[] => {
+      const isFirstPart = this.#remainingBytes === this.bytes;
       this.#remainingBytes -= events.length;
       if (form.kind === "fragments")
         return [{ head: encodeHead(this.#remainingBytes > 0), response: events }];
       const part = { response: events, followingBytes: this.#remainingBytes };
-      return isFirst ? [{ response: encodeHead(false), followingBytes: this.bytes }, part] : [part];
+      return isFirstPart ? [{ response: encodeHead(false), followingBytes: this.bytes }, part] : [part];
     });
   }
 }

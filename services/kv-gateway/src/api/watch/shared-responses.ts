@@ -8,6 +8,7 @@ import { encodeWatchResponse } from "@quorate/wire";
 const OMITTED_WATCH_ID = 0n;
 
 interface CachedResponse {
+  /** The cluster id, member id and term in the response's header. */
   readonly origin: WatchOrigin;
   readonly revision: number;
   readonly bytes: Uint8Array;

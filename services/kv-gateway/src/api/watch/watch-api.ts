@@ -24,7 +24,7 @@ export interface WatchApiOptions {
   readonly gateway: bigint;
   /** The id of the fan-out in the same process, if there is one. It is tried first. */
   readonly localFanout?: bigint | undefined;
-  /** The interval of progress notifications in milliseconds. Each stream adds up to a tenth at random. */
+  /** The interval of progress notifications in milliseconds. Each stream lengthens it by a random 0 to 10%. */
   readonly watchProgressNotifyMs: number;
   /**
    * The nodes' minimum election timeout in milliseconds. Streams that require a leader check for one at this
@@ -68,25 +68,24 @@ export interface WatchApiDependencies {
   readonly clientMemory?: ClientMemory | undefined;
 }
 
-const HEARTBEAT_MS = 1000;
+const STREAM_HEARTBEAT_INTERVAL_MS = 1000;
 /**
  * The first `streamsMax` watch streams send their heartbeats at multiples of `gridMs`, when the process wakes
  * up anyway. Further streams are not aligned, because too many simultaneous heartbeats would delay other
  * work.
  */
 const ALIGNED_HEARTBEATS = { gridMs: 500, streamsMax: 200 };
-const FANOUT_TIMEOUT_MS = 1000;
+const FANOUT_RESPONSE_TIMEOUT_MS = 1000;
 /**
  * The default maximum size of a watch response. It is half of V8's maximum string length, because a response
  * may be converted to JSON.
  */
 const WATCH_RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
+/** The smallest share of the flow-control budget that a watch stream gets, however many streams are open. */
 const STREAM_WINDOW_BYTES_MIN = 16 * 1024;
-/**
- * After any fan-out has lost contact with the leader, new streams don't prefer the fan-out in this process
- * for this long, because it may be the affected fan-out.
- */
+/** How long new streams stop preferring the fan-out in this process, after some fan-out has lost contact with the leader. The local fan-out may be the one that has lost contact. */
 const AVOID_LOCAL_FANOUT_MS = 10_000;
+/** The fair-queue flow of the watch streams that the gateway opens for itself. */
 const GATEWAY_FLOW = flowOfSender({});
 
 /**
@@ -96,14 +95,17 @@ const GATEWAY_FLOW = flowOfSender({});
 export class WatchApi {
   /** Checks whether watches work. */
   readonly probe: WatchProbe;
+  /** Moves or ends the streams that get no events, because they have no working fan-out. */
   readonly #unservedStreamMonitor: UnservedStreamMonitor<WatchStream>;
   readonly #streams = new Set<WatchStream>();
   readonly #leaderProbe: LeaderProbe;
   readonly #responseBudget: ResponseBudget;
   readonly #schedulers: WatchSchedulers;
+  /** Sends requests to the fan-outs. For a request that opens a stream, it also chooses the fan-out. */
   readonly #fanoutRequester: Pick<Transport, "request">;
   readonly #queuedRequestMemory = { bytes: 0 };
   #openedConnectionCount = 0;
+  /** When a fan-out was last found to have no contact with the leader. */
   #lastFanoutCutOffAt = -Infinity;
 
   constructor(
@@ -180,15 +182,15 @@ export class WatchApi {
     return counts;
   }
 
-  /** The lag of the slowest client, and the number of watchers whose clients lag. */
+  /** How far slow clients lag. `revisions` is the lag of the slowest client, and `watchers` is the number of watchers whose clients lag. */
   get lag(): { readonly revisions: number; readonly watchers: number } {
-    let revisions = 0;
-    let watchers = 0;
+    let maxLagRevisions = 0;
+    let laggingWatcherCount = 0;
     for (const { lagRevisions, watcherCount } of this.#streams) {
-      revisions = Math.max(revisions, lagRevisions);
-      if (lagRevisions > 0) watchers += watcherCount;
+      maxLagRevisions = Math.max(maxLagRevisions, lagRevisions);
+      if (lagRevisions > 0) laggingWatcherCount += watcherCount;
     }
-    return { revisions, watchers };
+    return { revisions: maxLagRevisions, watchers: laggingWatcherCount };
   }
 
   /**
@@ -214,12 +216,12 @@ export class WatchApi {
       return undefined;
     }
     const { watchProgressNotifyMs, fragmentBytes, watchStreamWatchersMax } = this.options;
-    const jitter = 1 + (prng.next() % 1000) / 10_000;
+    const jitterFactor = 1 + (prng.next() % 1000) / 10_000;
     const stream: WatchStream = new WatchStream(
       {
         flow,
         isInternal: flow === GATEWAY_FLOW,
-        progressNotifyMs: watchProgressNotifyMs * jitter,
+        progressNotifyMs: watchProgressNotifyMs * jitterFactor,
         requiresLeader: requireLeader,
         fragmentBytes,
         responseBytesMax,
@@ -287,9 +289,9 @@ export class WatchApi {
           this.#openedConnectionCount.toString(36),
         ),
         windowBytes: this.#windowBytesForNewStream(),
-        heartbeatMs: HEARTBEAT_MS,
+        heartbeatMs: STREAM_HEARTBEAT_INTERVAL_MS,
         heartbeatGridMs: this.#streams.size < ALIGNED_HEARTBEATS.streamsMax ? ALIGNED_HEARTBEATS.gridMs : 1,
-        answerMs: FANOUT_TIMEOUT_MS,
+        answerMs: FANOUT_RESPONSE_TIMEOUT_MS,
       },
       {
         ...this.dependencies,

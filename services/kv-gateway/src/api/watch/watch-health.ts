@@ -13,16 +13,10 @@ const PROBE_SCHEDULE = { rounds: 10, roundMs: 250 };
  * For this long after a failed probe, a health check fails immediately instead of waiting for the next probe.
  */
 const FAILURE_CACHE_MS = 1000;
-/**
- * A watch stream without a fan-out is checked every `roundMs`, and is ended after `rounds` checks. That is
- * longer than a fan-out needs to restart.
- */
+/** A watch stream without a fan-out is checked every `roundMs`, and is ended after `rounds` checks. All the checks together take longer than a fan-out needs to restart. */
 const UNSERVED_STREAM_CHECKS = { rounds: 8, roundMs: 1000 };
-/**
- * A watch stream is ended after this many checks (one per second) at a fan-out that can't reach the leader.
- * This leaves a margin: the end of a cluster-wide outage usually reaches the gateway within 2 s.
- */
-const CUT_OFF_ROUNDS_MAX = 4;
+/** A watch stream is ended after this many checks (one per second) in which its fan-out reports that it can't reach the leader. The limit leaves time for the fan-out to recover from a cluster-wide outage: the gateway usually hears of that recovery within 2 s. */
+const LEADERLESS_FANOUT_CHECKS_MAX = 4;
 
 /**
  * A health check for watches: opens a stream at a fan-out as a client's watch does, and waits for its first
@@ -30,8 +24,9 @@ const CUT_OFF_ROUNDS_MAX = 4;
  * only on demand.
  */
 export class WatchProbe {
+  /** The callbacks that wait for the result of the running probe. `undefined` while no probe runs. */
   #waitingCallbacks: HealthResultCallback[] | undefined;
-  #failedAt = -Infinity;
+  #lastProbeFailedAt = -Infinity;
   #isClosed = false;
 
   constructor(
@@ -42,8 +37,8 @@ export class WatchProbe {
   check(onResult: HealthResultCallback): void {
     const isRunning = this.#waitingCallbacks !== undefined;
     const waitingCallbacks = (this.#waitingCallbacks ??= []);
-    if (this.clock.now() - this.#failedAt < FAILURE_CACHE_MS) {
-      this.#failedAt = Infinity; // keeps the cached failure until the running probe ends
+    if (this.clock.now() - this.#lastProbeFailedAt < FAILURE_CACHE_MS) {
+      this.#lastProbeFailedAt = Infinity; // keeps the cached failure until the running probe ends
       onResult(NO_FANOUT_MESSAGE);
     } else waitingCallbacks.push(onResult);
     if (!isRunning) this.#probe(waitingCallbacks);
@@ -55,21 +50,21 @@ export class WatchProbe {
   }
 
   #probe(waitingCallbacks: readonly HealthResultCallback[]): void {
-    const attempts: Pick<WatchConnection, "open" | "close">[] = [];
+    const probeStreams: Pick<WatchConnection, "open" | "close">[] = [];
     let timer: Timer | undefined;
-    const finishProbe = (fault: string | undefined): void => {
+    const finishProbe = (failureMessage: string | undefined): void => {
       timer?.cancel();
-      for (const attempt of attempts) attempt.close();
+      for (const probeStream of probeStreams) probeStream.close();
       this.#waitingCallbacks = undefined;
-      this.#failedAt = fault === undefined ? -Infinity : this.clock.now();
-      for (const onResult of waitingCallbacks) onResult(fault);
+      this.#lastProbeFailedAt = failureMessage === undefined ? -Infinity : this.clock.now();
+      for (const onResult of waitingCallbacks) onResult(failureMessage);
     };
     const runRound = (): void => {
-      if (this.#isClosed || attempts.length === PROBE_SCHEDULE.rounds) return finishProbe(NO_FANOUT_MESSAGE);
+      if (this.#isClosed || probeStreams.length === PROBE_SCHEDULE.rounds) return finishProbe(NO_FANOUT_MESSAGE);
       timer = this.clock.setTimer(PROBE_SCHEDULE.roundMs, runRound);
-      const attempt = this.connect(() => finishProbe(undefined));
-      attempts.push(attempt);
-      attempt.open();
+      const probeStream = this.connect(() => finishProbe(undefined));
+      probeStreams.push(probeStream);
+      probeStream.open();
     };
     runRound();
   }
@@ -93,33 +88,35 @@ export class UnservedStreamMonitor<Stream extends UnservedStream> {
    * For each monitored stream, the number of consecutive checks in which it was not served although the
    * cluster had a leader.
    */
-  readonly #roundsByStream = new Map<Stream, number>();
+  readonly #failedChecksByStream = new Map<Stream, number>();
   #timer: Timer | undefined;
 
   constructor(
     private readonly dependencies: {
       readonly clock: Clock;
       /** Checks whether a leader responds. */
-      readonly checkLeader: (timeoutMs: number, done: (checkLeader: boolean) => void) => void;
+      readonly checkLeader: (timeoutMs: number, done: (hasLeader: boolean) => void) => void;
       /**
        * Moves a stream to another fan-out. Called when the gateway reaches the leader but the stream's
        * fan-out doesn't.
        */
       readonly move: (stream: Stream) => void;
+      /** Ends a stream that has got no events for too long. */
       readonly giveUp: (stream: Stream) => void;
     },
   ) {}
 
+  /** Starts to monitor a stream that has lost its fan-out, or whose fan-out has lost the leader. */
   lost(stream: Stream): void {
-    this.#roundsByStream.set(stream, 0);
+    this.#failedChecksByStream.set(stream, 0);
     this.#timer ??= this.dependencies.clock.setTimer(UNSERVED_STREAM_CHECKS.roundMs, () =>
       this.#checkStreams(),
     );
   }
 
   forget(stream: Stream): void {
-    this.#roundsByStream.delete(stream);
-    if (this.#roundsByStream.size > 0) return;
+    this.#failedChecksByStream.delete(stream);
+    if (this.#failedChecksByStream.size > 0) return;
     this.#timer?.cancel();
     this.#timer = undefined;
   }
@@ -127,15 +124,15 @@ export class UnservedStreamMonitor<Stream extends UnservedStream> {
   #checkStreams(): void {
     const { clock, checkLeader, move, giveUp } = this.dependencies;
     this.#timer = clock.setTimer(UNSERVED_STREAM_CHECKS.roundMs, () => this.#checkStreams());
-    for (const stream of this.#roundsByStream.keys())
+    for (const stream of this.#failedChecksByStream.keys())
       if (!stream.isUnserved && !stream.isCutOff) this.forget(stream);
-    if (this.#roundsByStream.size === 0) return;
+    if (this.#failedChecksByStream.size === 0) return;
     checkLeader(UNSERVED_STREAM_CHECKS.roundMs, (hasLeader) => {
-      for (const [stream, rounds] of this.#roundsByStream) {
-        this.#roundsByStream.set(stream, hasLeader ? rounds + 1 : 0);
+      for (const [stream, failedChecks] of this.#failedChecksByStream) {
+        this.#failedChecksByStream.set(stream, hasLeader ? failedChecks + 1 : 0);
         const hasTimedOut = stream.isUnserved
-          ? rounds + 1 >= UNSERVED_STREAM_CHECKS.rounds
-          : stream.isCutOff && rounds + 1 >= CUT_OFF_ROUNDS_MAX;
+          ? failedChecks + 1 >= UNSERVED_STREAM_CHECKS.rounds
+          : stream.isCutOff && failedChecks + 1 >= LEADERLESS_FANOUT_CHECKS_MAX;
         if (hasLeader && hasTimedOut) giveUp(stream);
         else if (hasLeader && stream.isCutOff && !stream.isUnserved) move(stream);
       }

@@ -27,8 +27,8 @@ export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod 
         write: (response, followingBytes) => pauseIfFull(sink.send(response, followingBytes)),
         writeShared: (shared) => pauseIfFull(sink.sendShared(shared)),
         fail: (failure) => sink.end(failure),
-        busy: (busy) => {
-          hasRequestBacklog = busy;
+        busy: (isBusy) => {
+          hasRequestBacklog = isBusy;
           // Resume in a microtask. This callback runs inside the scheduled work of the last request, so
           // resuming synchronously could run another stream's work and recurse without limit.
           if (hasRequestBacklog) pauseOrResume();

@@ -2,7 +2,7 @@ import type { QuotaRefusal } from "@quorate/protocol";
 import type { WatchRequest } from "@quorate/wire";
 import { OrderedSteps, type CancelableWait } from "./ordered-steps";
 
-/** Watch requests that arrive together are scheduled as one unit of work, up to this total cost in bytes. */
+/** Watch requests that arrive together are scheduled as one group, up to this total cost. A request's cost is its estimated memory, in bytes. */
 const GROUP_COST_MAX = 16 * 1024;
 
 export interface WatchRequestQueueDependencies {
@@ -11,6 +11,7 @@ export interface WatchRequestQueueDependencies {
    * checks.
    */
   readonly waitForAuthState: CancelableWait | undefined;
+  /** Returns how much a request counts in the fair scheduler, in bytes. */
   readonly costOf: (request: WatchRequest) => number;
   readonly waitForScheduler: (cost: number) => CancelableWait;
   /** Waits until the user's quota admits one more watcher. Returns `undefined` if there is no quota. */
@@ -26,13 +27,13 @@ export interface WatchRequestQueueDependencies {
  * because a separate wait would cost more time and memory than the watcher itself.
  */
 export class WatchRequestQueue {
-  /**
-   * The requests that arrived while a wait for the current users and roles was already running. That wait may
-   * return an outdated state for them, so they need a new wait.
-   */
+  /** The requests that need the next wait for the current users and roles. They arrived while such a wait was already running, and its result may be outdated for them. */
   #requestsForNextAuthWait: WatchRequest[] = [];
+  /** The requests that wait for the current users and roles. */
   readonly #authStage = new OrderedSteps();
+  /** The requests that wait for their turn in the fair scheduler. */
   readonly #schedulerStage = new OrderedSteps();
+  /** The requests that wait for their user's quota of watchers. */
   readonly #quotaStage = new OrderedSteps();
   #isCleared = false;
 

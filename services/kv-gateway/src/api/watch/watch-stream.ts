@@ -56,10 +56,7 @@ export interface WatchSink {
    * `drained`.
    */
   write(response: Uint8Array, followingBytes?: number): boolean;
-  /**
-   * Writes as many of the responses as the client's buffer takes. Returns false if the stream should wait for
-   * `drained`.
-   */
+  /** Writes responses that share one body, as many as the client's buffer takes. Returns false if the stream should wait for `drained`. */
   writeShared(shared: SharedMessages): boolean;
   /** Ends the stream. Nothing is written afterwards. */
   fail(failure: RequestFailure): void;
@@ -80,6 +77,7 @@ export interface WatchStreamOptions {
   readonly progressNotifyMs: number;
   /** True if the client wants the stream to end when the cluster has no leader. */
   readonly requiresLeader: boolean;
+  /** Responses above this size are split if the watcher accepts fragments. */
   readonly fragmentBytes: number;
   /** The largest response that the client accepts, in bytes. */
   readonly responseBytesMax: number;
@@ -95,17 +93,20 @@ export interface WatchStreamDependencies {
   readonly sink: WatchSink;
   /** Returns the member id to put into response headers. */
   readonly answerAs: () => RespondAs;
+  /** Tracks the newest revision that this gateway has seen. */
   readonly newestSeen: SeenRevision & { record(revision: number): void };
   /** The memory budget for buffering revisions that are so large that they arrive in parts. */
   readonly responseBudget: ResponseBudget;
   readonly schedulers: WatchSchedulers;
+  /** Counts the memory that each client's streams and watchers use, and may refuse a new watcher. */
   readonly memory: ClientMemory | undefined;
   /** A counter, shared by all watch streams, of the memory that their queued requests use. */
   readonly queuedRequestMemory: { bytes: number };
+  /** Opens a stream from a fan-out. `consumer` gets each delivery, which is a numbered batch of items. */
   readonly connect: (
-    consumer: (items: readonly WatchItem[], delivery: number, origin: WatchOrigin) => void,
+    consumer: (items: readonly WatchItem[], deliveryNumber: number, origin: WatchOrigin) => void,
   ) => WatchConnection;
-  /** Set if tracing is on. Returns `undefined` for a trace that isn't sampled. */
+  /** Starts the trace span for a new watcher, or returns `undefined` if the trace isn't sampled. Set only if tracing is on. */
   readonly startSpan?: ((range: KeyRange) => CallTrace | undefined) | undefined;
   /** Called when the fan-out starts to report that it reaches no leader. */
   readonly cutOff: () => void;
@@ -128,10 +129,13 @@ interface ClientWatcher {
   readonly watchId: bigint;
   /** The protobuf encoding of `watchId`, cached on first use. */
   idBytes: Uint8Array | undefined;
+  /** The watcher's key range and event options. */
   readonly spec: WatcherSpec & { readonly range: PackedRange };
   readonly startRevision: Revision;
   readonly progressNotify: boolean;
+  /** True if the client accepts a large response as several fragments. */
   readonly fragment: boolean;
+  /** The number that identifies the watcher towards the fan-out. The client knows only `watchId`. */
   readonly number: WatcherNumber;
   /**
    * The store's revision when the watcher was created. `undefined` until the fan-out confirms the creation.
@@ -175,9 +179,11 @@ type OutputQueueItem =
    */
   | { readonly sent: LargeRevision; readonly timer: Timer };
 
+/** One part of a revision that is so large that the fan-out sends its events in several parts. */
 interface RevisionPart {
   readonly part: EventsItem;
   readonly watcher: ClientWatcher;
+  /** Collects all parts of the revision. */
   readonly large: LargeRevision;
 }
 
@@ -188,9 +194,7 @@ type EventsItem = Extract<WatchItem, { kind: "events" }>;
  * responses for the whole stream.
  */
 const NO_WATCH_ID = -1n;
-/**
- * The memory limits for queued requests, for one stream and for all. At either limit, a stream stops reading.
- */
+/** The memory limits for queued watch requests: for one stream, and for all streams together. At either limit, a stream stops reading requests. */
 const QUEUED_REQUEST_BYTES_MAX = { perStream: 1024 * 1024, all: 16 * 1024 * 1024 };
 /** The estimated memory of a watch stream without watchers. */
 const EMPTY_STREAM_BYTES = 6 * 1024;
@@ -215,6 +219,7 @@ interface CreateRefusal {
   readonly fields: Pick<WatchResponse, "cancelReason" | "failure">;
 }
 
+/** Builds a refusal for a reason that exists in etcd. Its response has the same fields as etcd's. */
 function etcdRefusal(failure: RequestFailure): CreateRefusal {
   return { failure, fields: { cancelReason: toClientStatus(failure).message } };
 }
@@ -244,10 +249,12 @@ export class WatchStream {
   readonly #watchersByNumber = new Map<WatcherNumber, ClientWatcher>();
   readonly #pendingCreates = new Deque<PendingCreate>();
   readonly #requestQueue: WatchRequestQueue;
+  /** The batches of items from the fan-out that wait for the current users and roles, or for the scheduler. */
   readonly #pendingDeliveries = new OrderedSteps();
   /** Tracks the client's watch progress requests. Created at the first such request. */
   #progressRequests: ProgressRequests | undefined;
   #lastDeliveryNumber = 0;
+  /** True while the fan-out reports that it can't reach the leader. */
   #isFanoutCutOff = false;
   #hasRequestBacklog = false;
   /** The memory of the requests in `#requestQueue`. */
@@ -262,13 +269,14 @@ export class WatchStream {
    * all events up to this revision.
    */
   readonly #unwrittenRevisions = new Deque<number>();
+  /** The cluster id, member id and term for response headers, from the fan-out's latest delivery. */
   #origin: WatchOrigin = { clusterId: 0n, memberId: 0n, term: 0, authVersion: 0 };
   #nextWatchId = 0n;
   /**
    * The newest revision and compact revision that the gateway had seen at the last create request. Watchers
    * that were created at the same revisions share this object, which saves memory.
    */
-  #seenRevision: SeenRevision | undefined;
+  #revisionsAtLastCreate: SeenRevision | undefined;
   #isSinkFull = false;
   /**
    * The large revision whose next part is waiting for memory. Nothing is written from the output queue
@@ -316,6 +324,7 @@ export class WatchStream {
     );
   }
 
+  /** True while the stream's fan-out reports that it can't reach the leader. */
   get isCutOff(): boolean {
     return this.#isFanoutCutOff;
   }
@@ -342,8 +351,8 @@ export class WatchStream {
    * written.
    */
   get lagRevisions(): number {
-    const newest = this.#newestRevision;
-    return Math.max(0, newest - (this.#unwrittenRevisions.peek() ?? newest));
+    const newestRevision = this.#newestRevision;
+    return Math.max(0, newestRevision - (this.#unwrittenRevisions.peek() ?? newestRevision));
   }
 
   get #newestRevision(): Revision {
@@ -424,7 +433,7 @@ export class WatchStream {
   end(): void {
     if (this.#isEnded) return;
     this.#trackMemory(-this.#memoryBytes);
-    this.#trackExpectedMemory(-this.#unconfirmedWatcherBytes);
+    this.#trackUnconfirmedWatcherMemory(-this.#unconfirmedWatcherBytes);
     this.#isEnded = true;
     this.#progressTimer?.cancel();
     this.#progressRequests?.close();
@@ -467,15 +476,15 @@ export class WatchStream {
       return this.#respondToCreates();
     }
     const { revision, compactRevision } = this.dependencies.newestSeen;
-    if (this.#seenRevision?.revision !== revision || this.#seenRevision.compactRevision !== compactRevision)
-      this.#seenRevision = { revision, compactRevision };
+    if (this.#revisionsAtLastCreate?.revision !== revision || this.#revisionsAtLastCreate.compactRevision !== compactRevision)
+      this.#revisionsAtLastCreate = { revision, compactRevision };
     const { prevKv, noPut, noDelete, startRevision, progressNotify, fragment } = request;
     const spec = { range: packedRange, prevKv, noPut, noDelete };
-    const number = this.#connection.create(
+    const watcherNumber = this.#connection.create(
       spec,
       startRevision,
       traceHeaders(span?.context),
-      this.#seenRevision,
+      this.#revisionsAtLastCreate,
     );
     const watchId = request.watchId === 0n ? this.#allocateId() : request.watchId;
     const watcher: ClientWatcher = {
@@ -485,7 +494,7 @@ export class WatchStream {
       startRevision,
       progressNotify,
       fragment,
-      number,
+      number: watcherNumber,
       createdAtRevision: undefined,
       sentRevision: Math.max(0, startRevision - 1) as Revision,
       isCanceled: false,
@@ -494,10 +503,10 @@ export class WatchStream {
       span,
       largeRevision: undefined,
     };
-    this.#trackMemory(watcherMemory(packedRange));
-    this.#trackExpectedMemory(estimateWatcherBytes(packedRange));
+    this.#trackMemory(estimateWatcherMemory(packedRange));
+    this.#trackUnconfirmedWatcherMemory(estimateWatcherBytes(packedRange));
     this.#watchersById.set(watcher.watchId, watcher);
-    this.#watchersByNumber.set(number, watcher);
+    this.#watchersByNumber.set(watcherNumber, watcher);
     this.#pendingCreates.push({ kind: "watcher", watcher });
     if (progressNotify) this.#startProgressTimer();
   }
@@ -521,7 +530,7 @@ export class WatchStream {
     const { isInternal, flow } = this.options;
     const refusalText = isInternal
       ? undefined
-      : this.dependencies.memory?.findRefusal(flow, watcherMemory(range));
+      : this.dependencies.memory?.findRefusal(flow, estimateWatcherMemory(range));
     return refusalText === undefined
       ? undefined
       : quorateRefusal(definiteFailure("too-many-streams", refusalText));
@@ -533,7 +542,7 @@ export class WatchStream {
     this.dependencies.memory?.charge(this.options.flow, bytes);
   }
 
-  #trackExpectedMemory(bytes: number): void {
+  #trackUnconfirmedWatcherMemory(bytes: number): void {
     if (this.#isEnded) return;
     this.#unconfirmedWatcherBytes += bytes;
     this.dependencies.memory?.reservePending(bytes);
@@ -577,7 +586,7 @@ export class WatchStream {
       cancelReason !== undefined ||
       this.#pendingDeliveries.size > 0 ||
       this.#connection.isBehind(watcher.number);
-    if (this.#watchersById.delete(watcher.watchId)) this.#trackMemory(-watcherMemory(watcher.spec.range));
+    if (this.#watchersById.delete(watcher.watchId)) this.#trackMemory(-estimateWatcherMemory(watcher.spec.range));
     if (this.#watchersByNumber.has(watcher.number)) this.#connection.cancel(watcher.number);
     this.#removeWatcher(watcher);
     this.#queueResponse({
@@ -603,8 +612,7 @@ export class WatchStream {
     const wasCutOff = this.#isFanoutCutOff;
     this.#isFanoutCutOff = origin.isCutOff === true;
     if (this.#isFanoutCutOff && !wasCutOff) this.dependencies.cutOff();
-    // A heartbeat delivery only reports the fan-out's position, and repeats the previous delivery number.
-    // Drop it while other deliveries are queued: the next heartbeat follows within a second.
+    // A heartbeat from the fan-out has no items, and repeats the previous delivery number. It only reports the revision that the fan-out has reached. Drop it while other deliveries are queued: the next heartbeat follows within a second.
     if (deliveryNumber === this.#lastDeliveryNumber && this.#pendingDeliveries.size > 0) return;
     this.#lastDeliveryNumber = deliveryNumber;
     const { authVersion } = origin;
@@ -624,7 +632,7 @@ export class WatchStream {
     const nextRevision = items.findLast((item) => item.kind === "events")?.next;
     this.#unwrittenRevisions.push(nextRevision === undefined ? this.#connection.revision : nextRevision - 1);
     this.#outputQueue.push({ consumed: deliveryNumber });
-    this.#respondToCreates(); // the response to a refused create may have waited for a revision
+    this.#respondToCreates(); // a refused create can't be answered until a delivery has brought the fan-out's revision
     this.#flush();
   }
 
@@ -637,7 +645,7 @@ export class WatchStream {
       case "created":
         watcher.createdAtRevision = item.revision;
         watcher.sentRevision = (item.next - 1) as Revision;
-        this.#trackExpectedMemory(-estimateWatcherBytes(watcher.spec.range));
+        this.#trackUnconfirmedWatcherMemory(-estimateWatcherBytes(watcher.spec.range));
         watcher.span?.end(undefined, item.revision);
         watcher.span = undefined;
         return this.#respondToCreates();
@@ -688,8 +696,8 @@ export class WatchStream {
   #handleEvents(item: EventsItem): void {
     const { watchers, revision, events, nextSub } = item;
     const encodedWatchIds: Uint8Array[] = [];
-    for (const number of watchers) {
-      const watcher = this.#watchersByNumber.get(number);
+    for (const watcherNumber of watchers) {
+      const watcher = this.#watchersByNumber.get(watcherNumber);
       if (watcher === undefined) continue; // the watcher was cancelled
       watcher.isActive = true;
       if (nextSub !== undefined || watcher.largeRevision?.isComplete === false)
@@ -749,7 +757,7 @@ export class WatchStream {
    */
   #bufferPart(revisionPart: RevisionPart): void {
     const { part, large } = revisionPart;
-    let isAsync = false;
+    let hasAddReturned = false;
     this.#revisionAwaitingMemory = large;
     large.add(
       part.events,
@@ -760,11 +768,11 @@ export class WatchStream {
         if (refusal !== undefined) return this.fail(definiteFailure("stopped"));
         this.#outputQueue.shift();
         if (part.nextSub === undefined) this.#queueCompleteRevision(revisionPart);
-        if (isAsync) this.#flush();
+        if (hasAddReturned) this.#flush();
       },
       part.nextSub === undefined,
     );
-    isAsync = true;
+    hasAddReturned = true;
   }
 
   /** Puts the responses of a complete revision before everything else in the queue. */
@@ -782,6 +790,7 @@ export class WatchStream {
     for (const entry of laterOutputs) this.#outputQueue.push(entry);
   }
 
+  /** Creates a reader that fetches a large revision from a fan-out again, because its events didn't fit into memory. */
   #createRelay(
     spec: WatcherSpec,
     { options, size }: LargeRevision,
@@ -801,8 +810,8 @@ export class WatchStream {
 
   #respondInFragments({ watchId }: ClientWatcher, revision: Revision, events: readonly Uint8Array[]): void {
     const fragments = splitIntoFragments(events, this.options.fragmentBytes);
-    fragments.forEach((part, index) => {
-      this.#queueResponse({ watchId, revision, events: part, fragment: index < fragments.length - 1 });
+    fragments.forEach((fragmentEvents, index) => {
+      this.#queueResponse({ watchId, revision, events: fragmentEvents, fragment: index < fragments.length - 1 });
     });
   }
 
@@ -820,8 +829,8 @@ export class WatchStream {
       if (this.#watchersByNumber.size > 0) this.#queueResponse({ watchId: NO_WATCH_ID, revision });
       return;
     }
-    for (const number of watcherNumbers) {
-      const watcher = this.#watchersByNumber.get(number);
+    for (const watcherNumber of watcherNumbers) {
+      const watcher = this.#watchersByNumber.get(watcherNumber);
       if (watcher !== undefined && !watcher.isActive && hasReachedStartRevision(watcher)) {
         this.#queueResponse({ watchId: watcher.watchId, revision });
       }
@@ -904,7 +913,7 @@ function copyEncodedId(watchId: bigint): Uint8Array {
  * Estimates the memory of a watcher, in bytes. The keys count several times, because they are copied on their
  * way to the fan-out.
  */
-function watcherMemory({ keyBytes }: PackedRange): number {
+function estimateWatcherMemory({ keyBytes }: PackedRange): number {
   return 512 + 3 * keyBytes;
 }
 

@@ -7,7 +7,7 @@ import { PREFACE, refuseConnection } from "@quorate/grpc";
 import type { ConnectionLimits } from "../../middleware/limits/connection-limits";
 
 export interface ClientPortOptions {
-  /** The address to listen on, as `listenUrl` allows. Port 0 chooses a free one. */
+  /** The URL to listen on, in a form that `listenUrl` accepts. Port 0 chooses a free port. */
   readonly url: string;
   /**
    * A client that has not sent its first bytes after this many milliseconds is disconnected. Default:
@@ -18,7 +18,7 @@ export interface ClientPortOptions {
   readonly tls?: TlsOptions | undefined;
   /** Whether plain connections are accepted. Default: only without `tls`. */
   readonly plain?: boolean;
-  /** Default: every connection is served. */
+  /** The limits on the number of connections. Default: every connection is served. */
   readonly limits?: ConnectionLimits;
 }
 
@@ -52,6 +52,7 @@ const PLAINTEXT_ON_TLS_RESPONSE =
  * ALPN.
  */
 export class ClientPort implements AsyncDisposable {
+  /** The new connections whose first bytes are awaited, to detect their protocol. */
   readonly #socketsBeingSniffed = new Set<Socket>();
   readonly #firstBytesTimeoutMs: number;
   readonly #server: Server;
@@ -127,6 +128,7 @@ export class ClientPort implements AsyncDisposable {
     this.servers[protocol](socket, isEncrypted);
   }
 
+  /** Reads a connection's first bytes to detect its protocol. Then it passes the connection on, or refuses it in that protocol if `isRefused` is set. */
   #sniff(socket: Socket, isEncrypted: boolean, isRefused = false): void {
     let receivedBytes: Buffer | undefined;
     const destroySocket = (): void => void socket.destroy();
@@ -172,7 +174,7 @@ function refuse(socket: Socket, response = ""): void {
 
 export type SniffedProtocol = "http1" | "http2" | "tls";
 
-const TLS_HANDSHAKE = 0x16;
+const TLS_HANDSHAKE_FIRST_BYTE = 0x16;
 
 /**
  * Detects the protocol from the first bytes of a client. Anything that is neither TLS nor HTTP/2 counts as
@@ -182,14 +184,14 @@ const TLS_HANDSHAKE = 0x16;
  * @returns `undefined` while more bytes are needed. HTTP/2 needs its whole preface of 24 bytes.
  */
 export function sniffProtocol(firstBytes: Uint8Array): SniffedProtocol | undefined {
-  if (firstBytes[0] === TLS_HANDSHAKE) return "tls";
+  if (firstBytes[0] === TLS_HANDSHAKE_FIRST_BYTE) return "tls";
   const comparedLength = Math.min(firstBytes.length, PREFACE.length);
   if (PREFACE.compare(firstBytes, 0, comparedLength, 0, comparedLength) !== 0) return "http1";
   return comparedLength < PREFACE.length ? undefined : "http2";
 }
 
 const REFUSAL_REASON = "too many connections";
-const HTTP1_REFUSAL = `HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\nRetry-After: 1\r\nContent-Length: ${REFUSAL_REASON.length + 1}\r\n\r\n${REFUSAL_REASON}\n`;
+const HTTP1_REFUSAL_RESPONSE = `HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\nRetry-After: 1\r\nContent-Length: ${REFUSAL_REASON.length + 1}\r\n\r\n${REFUSAL_REASON}\n`;
 /** How long a refused connection stays open, so that the client can read the reason. */
 const REFUSAL_LINGER_MS = 1000;
 
@@ -206,5 +208,5 @@ function refuseAtLimit(socket: Socket, protocol: SniffedProtocol): void {
   // and drop the response.
   socket.on("end", () => socket.destroy()).resume();
   if (protocol === "http2") refuseConnection(socket, REFUSAL_REASON);
-  else socket.end(HTTP1_REFUSAL);
+  else socket.end(HTTP1_REFUSAL_RESPONSE);
 }

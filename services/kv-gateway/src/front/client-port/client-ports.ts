@@ -33,6 +33,7 @@ export interface ClientPortsOptions extends TlsSettings, AutoTlsSettings, Omit<A
   readonly listenMetricsUrls?: readonly string[] | undefined;
   /** If set, the web UI is served only at these URLs. */
   readonly listenPageUrls?: readonly string[] | undefined;
+  /** The shortest interval at which a client may send keepalive pings. */
   readonly grpcKeepaliveMinTimeMs: number;
   readonly grpcKeepaliveIntervalMs: number;
   readonly grpcKeepaliveTimeoutMs: number;
@@ -53,10 +54,10 @@ export interface ClientPortsDependencies extends Omit<
   readonly limitReached: LimitListener;
 }
 
-/** The addresses in use, with their real ports. */
+/** The URLs on which the gateway listens, with their actual port numbers. */
 export interface ClientPortUrls {
   readonly client: readonly string[];
-  /** The addresses for HTTP alone. */
+  /** The URLs that serve only HTTP, and no gRPC. */
   readonly http: readonly string[];
   readonly webUi: readonly string[];
   readonly metrics: readonly string[];
@@ -129,8 +130,7 @@ export class ClientPorts {
       ...[listenClientUrls, listenClientHttpUrls, listenPageUrls, listenMetricsUrls].flat(),
     ];
     const clientAccess = new HttpAccess({ ...options, ownUrls });
-    // As in etcd, the host whitelist doesn't apply to the metrics addresses. Its hosts only count as the
-    // gateway's own URLs there, so that browsers may use them.
+    // As in etcd, the host whitelist doesn't restrict the metrics addresses. There, a whitelisted host only counts as one of the gateway's own URLs, so that browsers may use that host.
     const whitelistedUrls = options.hostWhitelist?.map((host) => `http://${host}`) ?? [];
     const metricsAccess = new HttpAccess({
       corsOrigins: options.corsOrigins,

@@ -45,16 +45,14 @@ export interface GrpcCallOptions {
 export interface GrpcCallDependencies {
   readonly stream: Http2Stream;
   readonly headers: IncomingHttpHeaders;
+  /** Records the call's metrics. */
   readonly meter: CallMeter;
   readonly failed: FailureListener;
   /** Limits the memory and time of partly received messages. Default: no limit. */
   readonly incompleteRequests?: IncompleteRequests | undefined;
   /** The queue in which large request messages wait for memory. Unset if they needn't wait. */
   readonly largeRequests?: LargeRequests | undefined;
-  /**
-   * Identifies the client for fair queuing of large messages. It has no user from a token, because the token
-   * is checked only after the message has arrived.
-   */
+  /** Identifies the client, so that its large messages are queued fairly. It never names a token's user, because the token is checked only after the message has arrived. */
   readonly sender?: Sender;
 }
 
@@ -80,7 +78,7 @@ const TRACKED_MESSAGE_BYTES_MIN = 1024;
 /** One gRPC call on an HTTP/2 stream: reads its messages, watches its deadline, and ends it exactly once. */
 export class GrpcCall implements IncompleteRequest, LargeRequest {
   readonly #startedAt: Instant;
-  readonly #deadline: Timer | undefined;
+  readonly #deadlineTimer: Timer | undefined;
   #handler: GrpcCallHandler | undefined;
   #isOpen = true;
   /** True while a message has arrived only in part. */
@@ -95,7 +93,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     const { stream, meter } = dependencies;
     this.#startedAt = meter.start();
     if (options.timeoutMs !== Infinity)
-      this.#deadline = startTimer(Math.ceil(options.timeoutMs), () => this.#onDeadline());
+      this.#deadlineTimer = startTimer(Math.ceil(options.timeoutMs), () => this.#onDeadline());
     // The event "close" also fires when the client resets the stream.
     stream.on("close", () => this.#onDisconnect());
   }
@@ -158,10 +156,12 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     return this.#hasIncompleteMessage;
   }
 
+  /** Lets the client send its large message, once the queue for large requests has granted the memory. */
   admit(bytes: number): void {
     this.dependencies.stream.growWindow(bytes);
   }
 
+  /** Fails the call because its message is incomplete: the rest is overdue, or too many messages are incomplete. */
   giveUp(reason: "too-late" | "too-many"): void {
     this.#abort(
       reason === "too-many"
@@ -248,7 +248,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     this.#isOpen = false;
     if (this.#hasIncompleteMessage) this.#trackIncomplete(0);
     if (this.#isInLargeRequestQueue) this.dependencies.largeRequests?.release(this);
-    this.#deadline?.cancel();
+    this.#deadlineTimer?.cancel();
     this.dependencies.meter.end(this.#startedAt, code);
   }
 }

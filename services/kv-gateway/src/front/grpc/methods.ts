@@ -14,7 +14,7 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
   return (call, stream, context) => {
     let request: Uint8Array | undefined;
     let pendingCall: Abandonable | undefined;
-    let parts: PartFetcher | undefined;
+    let responsePartFetcher: PartFetcher | undefined;
     call.read({
       buffersMessage: true,
       receive: (message) => {
@@ -27,12 +27,12 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
         pendingCall = method(request, context, (outcome) => {
           if (outcome.kind === "failed") return call.end(outcome.failure);
           const { bytes, chunks, memoryHandle } = outcome;
-          parts = outcome.parts;
-          if (!call.isOpen) return parts?.close(); // the client has left while its response waited for memory
+          responsePartFetcher = outcome.parts;
+          if (!call.isOpen) return responsePartFetcher?.close(); // the client has left while its response waited for memory
           // A large response is sent without a copy. It counts as memory in use until the client has it.
           memoryHandle?.retain();
           if (memoryHandle !== undefined) stream.once("close", () => memoryHandle.release());
-          if (parts !== undefined) return sendInParts(call, stream, bytes, parts);
+          if (responsePartFetcher !== undefined) return sendInParts(call, stream, bytes, responsePartFetcher);
           if (memoryHandle === undefined) return call.end(undefined, frameMessage(bytes));
           call.begin();
           stream.write(createPrefix(bytes.length + (chunks?.length ?? 0)));
@@ -42,7 +42,7 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
       },
       cancel: () => {
         pendingCall?.abandon();
-        parts?.close();
+        responsePartFetcher?.close();
       },
     });
   };
@@ -61,18 +61,18 @@ function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, pa
       if (part.kind === "lost")
         return hasSentHeader && !parts.isOfWrite ? stream.closeConnection() : call.end(part.failure);
       if (!hasSentHeader) {
-        const length = headerCopy.length + part.totalBytes;
-        if (length > SEND_BYTES_MAX) {
+        const messageBytes = headerCopy.length + part.totalBytes;
+        if (messageBytes > SEND_BYTES_MAX) {
           parts.close();
           if (!parts.isOfWrite) return call.end(definiteFailure("answer-too-large"));
           // The error text is the same as in grpc-go. Only old cluster versions allow a write whose response
           // is this large.
-          const text = `grpc: trying to send message larger than max (${length} vs. ${SEND_BYTES_MAX})`;
+          const text = `grpc: trying to send message larger than max (${messageBytes} vs. ${SEND_BYTES_MAX})`;
           return call.end(definiteFailure("message-too-large", text));
         }
         hasSentHeader = true;
         call.begin();
-        stream.write(createPrefix(length));
+        stream.write(createPrefix(messageBytes));
         stream.write(headerCopy);
       }
       const canSendMore = stream.write(part.content);

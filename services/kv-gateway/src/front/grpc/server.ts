@@ -41,10 +41,10 @@ export interface GrpcServerOptions {
   /** The HTTP/2 keepalive settings. Default {@link KEEPALIVE}. */
   readonly keepalive?: KeepaliveOptions;
   /**
-   * The maximum number of concurrent calls on one connection, or 0 for no limit. Default {@link STREAMS_MAX}.
+   * The maximum number of concurrent calls on one connection, or 0 for no limit. Default {@link DEFAULT_STREAMS_PER_CONNECTION_MAX}.
    */
   readonly streamsMax?: number;
-  /** True: the common name in a client's certificate is its user. Default: false. */
+  /** If true, the common name in a client's certificate is used as the client's user name. Default: false. */
   readonly clientCertAuth?: boolean;
 }
 
@@ -78,8 +78,11 @@ export interface GrpcServerDependencies {
    * Called with an unexpected exception, after which the affected connection is closed. See `FirstChecks`.
    */
   readonly onBug?: (error: unknown) => void;
+  /** Limits the memory and time of requests that have arrived only in part. */
   readonly incompleteRequests?: IncompleteRequests;
+  /** Disconnects clients that have stopped reading their responses, when the memory is needed. */
   readonly slowReaders?: SlowReaders;
+  /** The queue in which large request messages wait for memory. */
   readonly largeRequests?: LargeRequests | undefined;
 }
 
@@ -97,7 +100,7 @@ const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024;
  * because clients with short deadlines also reset many calls when the leader is lost.
  */
 const RESET_RATE_LIMIT = { burst: 10_000, perSecond: 2000 };
-const STREAMS_MAX = 20_000;
+const DEFAULT_STREAMS_PER_CONNECTION_MAX = 20_000;
 /** The highest stream limit that HTTP/2 can announce. */
 const STREAMS_UNLIMITED = 2 ** 32 - 1;
 /**
@@ -135,7 +138,7 @@ export class GrpcServer implements AsyncDisposable {
         this.dependencies.largeRequests === undefined ? STREAM_WINDOW_BYTES : INITIAL_WINDOW_BYTES,
       connectionWindowBytes: CONNECTION_WINDOW_BYTES,
       resets: RESET_RATE_LIMIT,
-      streamsMax: (this.options.streamsMax ?? STREAMS_MAX) || STREAMS_UNLIMITED,
+      streamsMax: (this.options.streamsMax ?? DEFAULT_STREAMS_PER_CONNECTION_MAX) || STREAMS_UNLIMITED,
       headersMs: HEADERS_TIMEOUT_MS,
     };
     const session = new Http2Connection(options, { socket, clock, chunks: this.#chunkPool });
@@ -197,13 +200,13 @@ export class GrpcServer implements AsyncDisposable {
     const path = String(headers[":path"]);
     const method = this.#methods.get(path);
     if (method === undefined) return refuseCall(stream, this.#unimplementedFailure(path));
-    const context = parseGrpcContext(headers);
-    if (typeof context === "string")
-      return refuseCall(stream, definiteFailure("unreadable-message", context));
+    const contextOrError = parseGrpcContext(headers);
+    if (typeof contextOrError === "string")
+      return refuseCall(stream, definiteFailure("unreadable-message", contextOrError));
     const { failed, incompleteRequests, largeRequests } = this.dependencies;
     const { name, meter } = method;
     const call = new GrpcCall(
-      { name, timeoutMs: context.timeoutMs, messageBytesMax: this.options.messageBytesMax },
+      { name, timeoutMs: contextOrError.timeoutMs, messageBytesMax: this.options.messageBytesMax },
       {
         stream,
         headers,
@@ -216,11 +219,11 @@ export class GrpcServer implements AsyncDisposable {
     );
 
     method.run(call, stream, {
-      timeoutMs: context.timeoutMs + DEADLINE_MARGIN_MS,
-      requireLeader: context.requireLeader,
-      responseBytesMax: context.responseBytesMax,
-      traceparent: context.traceparent,
-      token: context.token,
+      timeoutMs: contextOrError.timeoutMs + DEADLINE_MARGIN_MS,
+      requireLeader: contextOrError.requireLeader,
+      responseBytesMax: contextOrError.responseBytesMax,
+      traceparent: contextOrError.traceparent,
+      token: contextOrError.token,
       certifiedName,
       client,
       takesParts: true,

@@ -37,17 +37,21 @@ export interface HttpApiOptions {
 export interface HttpApiDependencies {
   readonly gateway: Gateway;
   readonly registry: MetricRegistry;
-  /** Metrics that name prefixes and users. */
+  /** The metrics whose labels contain the names of key prefixes and users. */
   readonly namedMetrics?: MetricRegistry;
   readonly meters: CallMeters;
   readonly failed: FailureListener;
   readonly methods: ApiMethods;
   readonly transport: Pick<Transport, "status">;
+  /** Fails the readiness check once the process begins to shut down. */
   readonly stopNotice: ShutdownState;
   /** Additional `/readyz` checks for the member that runs in this process. */
   readonly memberChecks?: readonly HealthCheck[];
+  /** Additional `/livez` checks for the member that runs in this process. */
   readonly memberLiveness?: MemberLiveness;
+  /** Checks that watches work. */
   readonly watchCheck?: HealthCheck;
+  /** Fails while another cluster of the same name runs. */
   readonly clusterCheck?: HealthCheck;
   readonly incompleteRequests: IncompleteRequests;
   readonly largeRequests?: LargeRequests;
@@ -60,10 +64,7 @@ export interface HttpApiDependencies {
 const BODY_BYTES_PER_MESSAGE_BYTE = 2;
 
 const WITNESS_UNUSABLE_WARNING = "NO RESERVE: the witness can't be used";
-/**
- * The warning that `/health` adds for each state of the witness (the external tie-breaker) in which the
- * cluster is healthy but has no fault tolerance left.
- */
+/** The warnings that `/health` adds, by the state of the witness (the external tie-breaker). In these states the cluster is healthy, but has no fault tolerance left. */
 const WITNESS_WARNINGS: Readonly<Record<string, string | undefined>> = {
   claimed: "NO RESERVE: half of the voters serve alone, and new writes may be only on their disks",
   missing: WITNESS_UNUSABLE_WARNING,
@@ -77,10 +78,7 @@ export interface HttpApi {
   readonly fullHandler: HttpHandler;
   /** Serves only the metrics, health and version endpoints, for `--listen-metrics-urls`. */
   readonly monitoringHandler: HttpHandler;
-  /**
-   * All metrics, including those with names of prefixes and users, for the metrics collector that the
-   * operator has configured.
-   */
+  /** Provides all metrics, including those that name key prefixes and users. They are for the metrics collector that the operator has configured. */
   readonly metrics: MetricSource;
   /** The checks of `/livez`. */
   readonly liveChecks: readonly HealthCheck[];
@@ -118,16 +116,16 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     registry,
     dependencies.namedMetrics,
   );
-  const namedMetrics = (): string => dependencies.namedMetrics?.text() ?? "";
+  const renderMetricsWithNames = (): string => dependencies.namedMetrics?.text() ?? "";
   // /metrics needs no login. So while authentication is on, it must not reveal the names of prefixes and
   // users.
   const namedMetricsIfAuthOff = (): string =>
-    gateway.users.access?.state.isEnabled === false ? namedMetrics() : "";
+    gateway.users.access?.state.isEnabled === false ? renderMetricsWithNames() : "";
   const monitoringRoutes = new Map([
     ["/version", versionHandler],
     [
       "/metrics",
-      metricsPage(metrics, options.metricsWithNames === true ? namedMetrics : namedMetricsIfAuthOff),
+      metricsPage(metrics, options.metricsWithNames === true ? renderMetricsWithNames : namedMetricsIfAuthOff),
     ],
     healthRoute(registry, (query, done) =>
       checks.checkHealth(query.getAll("exclude"), query.get("serializable") === "true", done),
@@ -154,7 +152,7 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
         ? createGetRouter(clientPortGetRoutes)
         : apiHandler(jsonRpcRoutes.handlers, clientPortGetRoutes),
     monitoringHandler: createGetRouter(monitoringRoutes),
-    metrics: (done) => metrics.collect((text) => done(text + namedMetrics())),
+    metrics: (done) => metrics.collect((text) => done(text + renderMetricsWithNames())),
     liveChecks: checks.livez,
     stop: () => jsonRpcRoutes.stop(),
   };

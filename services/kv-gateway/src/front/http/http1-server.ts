@@ -24,7 +24,7 @@ const LIMIT_BY_ERROR_CODE: ReadonlyMap<unknown, ClientLimit> = new Map([
  * How long a connection without a request is kept. It is long, so that clients close their idle connections
  * first. If the server closed first, a request could already be on its way and would fail.
  */
-const KEEP_ALIVE_MS = 5 * 60_000;
+const IDLE_CONNECTION_TIMEOUT_MS = 5 * 60_000;
 /**
  * How long a half-closed connection stays open while nothing is sent on it. The server can't tell whether the
  * client is still waiting for the response or has disconnected.
@@ -35,6 +35,7 @@ const HALF_CLOSED_IDLE_MS = 1000;
 export class Http1Server implements AsyncDisposable {
   readonly #server: Server;
   #runningRequestCount = 0;
+  /** Completes `stop` if no request is running. Set only while the server stops. */
   #finishStopIfIdle: (() => void) | undefined;
 
   constructor(
@@ -44,7 +45,7 @@ export class Http1Server implements AsyncDisposable {
   ) {
     // Node's request timeout is turned off (`requestMs: 0`). `IncompleteRequests` limits the time for a unary
     // request's body instead, and a streaming request's body has no time limit.
-    const limits = { headersMs, requestMs: 0, keepAliveMs: KEEP_ALIVE_MS };
+    const limits = { headersMs, requestMs: 0, keepAliveMs: IDLE_CONNECTION_TIMEOUT_MS };
     this.#server = createHttp1Server(limits, (request, response) => this.#respond(request, response));
     // Node starts to enforce the header timeout only after the event "listening". This server never listens
     // itself, so emit the event by hand.

@@ -37,8 +37,8 @@ export class JsonSplitter {
    * @throws {JsonStreamError}
    */
   push(chunk: Uint8Array): string[] {
-    const texts: string[] = [];
-    let start = 0;
+    const objectTexts: string[] = [];
+    let objectStart = 0;
     for (let index = 0; index < chunk.length; index += 1) {
       const byte = chunk[index]!;
       if (this.#nestingDepth === 0) {
@@ -49,17 +49,17 @@ export class JsonSplitter {
             `expected an object, given ${JSON.stringify(String.fromCharCode(byte))}`,
           );
         }
-        start = index;
+        objectStart = index;
       }
       this.#scanByte(byte);
       if (this.#nestingDepth === 0) {
-        texts.push(this.#finishObject(chunk.subarray(start, index + 1)));
-        start = index + 1;
+        objectTexts.push(this.#finishObject(chunk.subarray(objectStart, index + 1)));
+        objectStart = index + 1;
       }
     }
-    if (this.#nestingDepth > 0) this.#buffer(new Uint8Array(chunk.subarray(start)));
+    if (this.#nestingDepth > 0) this.#bufferPart(new Uint8Array(chunk.subarray(objectStart)));
     compactLastChunk(this.#bufferedChunks);
-    return texts;
+    return objectTexts;
   }
 
   /** The bytes of the object that isn't complete yet. */
@@ -82,7 +82,7 @@ export class JsonSplitter {
     else if (CLOSING_BRACKETS.includes(byte)) this.#nestingDepth -= 1;
   }
 
-  #buffer(part: Uint8Array): void {
+  #bufferPart(part: Uint8Array): void {
     this.#bufferedBytes += part.length;
     if (this.#bufferedBytes > this.bytesMax) {
       throw new JsonStreamError(
@@ -94,7 +94,7 @@ export class JsonSplitter {
   }
 
   #finishObject(lastPart: Uint8Array): string {
-    this.#buffer(lastPart);
+    this.#bufferPart(lastPart);
     const text = decodeUtf8(
       this.#bufferedChunks.length === 1 ? lastPart : Buffer.concat(this.#bufferedChunks),
     );

@@ -64,10 +64,10 @@ export function parseHttpContext(
   const traceparent = firstValue(headers["traceparent"] ?? headers["grpc-metadata-traceparent"]);
   const token = parseAuthorization(firstValue(headers["grpc-metadata-token"]) ?? headers.authorization);
   const client: ClientOrigin = { protocol: "http", address: clientAddressOf(head) };
-  const prefer = headers["prefer"];
-  const prefersStrict = prefer !== undefined && PREFER_STRICT.test(String(prefer));
-  const json = isStrict === true || prefersStrict ? { strict: true } : undefined;
-  return { timeoutMs, requireLeader, responseBytesMax, client, traceparent, token, json };
+  const preferHeader = headers["prefer"];
+  const prefersStrict = preferHeader !== undefined && PREFER_STRICT.test(String(preferHeader));
+  const jsonOptions = isStrict === true || prefersStrict ? { strict: true } : undefined;
+  return { timeoutMs, requireLeader, responseBytesMax, client, traceparent, token, json: jsonOptions };
 }
 
 export function clientAddressOf({ clientAddress, socket }: RequestHead): string {
@@ -75,17 +75,16 @@ export function clientAddressOf({ clientAddress, socket }: RequestHead): string 
 }
 
 /**
- * The body, or the reason why there is none. `too-many`: too many bodies are incomplete. `gone`: the client
- * has disconnected.
+ * A request's body, or the reason why there is none:
+ * - "too-large": the body exceeds the size limit.
+ * - "too-late": it did not arrive in time.
+ * - "too-many": too many bodies are incomplete.
+ * - "gone": the client has disconnected.
  */
 export type BodyResult = Uint8Array | "too-large" | "too-late" | "too-many" | "gone";
 
-/**
- * A body that is too large is still read and discarded, up to this multiple of the size limit. So even a
- * client that reads only after sending its whole body gets the error response. If a client sends more than
- * that, its connection is closed.
- */
-const DISCARD_FACTOR = 4;
+/** A body that is too large is still read and discarded, up to this multiple of the size limit. Some clients read nothing until they have sent their whole body, and would otherwise miss the error response. If a client sends even more, its connection is closed. */
+const OVERSIZED_BODY_DISCARD_FACTOR = 4;
 
 /**
  * Makes a request with a large body wait, unread in its socket, until the queue for large requests grants it
@@ -99,8 +98,8 @@ export function awaitAdmission(
 ): void {
   // An HTTP/2 request (which has no `socket`) never waits, because pausing its stream would block the whole
   // connection.
-  const bytes = request.socket === undefined ? 0 : Number(request.headers["content-length"]);
-  if (largeRequests === undefined || !(bytes > INITIAL_WINDOW_BYTES && bytes <= bodyBytesMax))
+  const announcedBodyBytes = request.socket === undefined ? 0 : Number(request.headers["content-length"]);
+  if (largeRequests === undefined || !(announcedBodyBytes > INITIAL_WINDOW_BYTES && announcedBodyBytes <= bodyBytesMax))
     return onSettled(true);
   const settle = (isAdmitted: boolean): void => {
     onSettled(isAdmitted);
@@ -115,7 +114,7 @@ export function awaitAdmission(
   };
   request.pause();
   response.on("close", () => largeRequests.release(largeRequest));
-  largeRequests.enqueue(largeRequest, bytes, flowOfSender({ address: formatAddress(request.socket ?? {}) }));
+  largeRequests.enqueue(largeRequest, announcedBodyBytes, flowOfSender({ address: formatAddress(request.socket ?? {}) }));
 }
 
 /**
@@ -151,7 +150,7 @@ export function readBody(
       chunks.push(chunk);
       if (receivedBytes !== contentLength) incompleteRequests.track(incompleteRequest, receivedBytes);
     }
-    if (receivedBytes > DISCARD_FACTOR * bytesMax) request.destroy();
+    if (receivedBytes > OVERSIZED_BODY_DISCARD_FACTOR * bytesMax) request.destroy();
   });
   request.on("end", () => finish(receivedBytes > bytesMax ? "too-large" : joinChunks(chunks)));
   request.on("close", () => finish("gone"));

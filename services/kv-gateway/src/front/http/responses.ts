@@ -4,12 +4,12 @@ import { sendJson, type HttpResponse } from "@quorate/http-server";
 import type { GrpcStatus } from "@quorate/grpc";
 
 /** The HTTP status for each gRPC code, by its number (grpc-gateway: runtime/errors.go). */
-const HTTP_STATUS = [
+const HTTP_STATUS_BY_GRPC_CODE = [
   200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401,
 ] as const;
 
 export function httpStatusOf({ code }: GrpcStatus): number {
-  return HTTP_STATUS[code] ?? 500;
+  return HTTP_STATUS_BY_GRPC_CODE[code] ?? 500;
 }
 
 /**

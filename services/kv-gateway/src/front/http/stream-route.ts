@@ -31,20 +31,20 @@ export type OpenStreams = Set<{ abort(failure: RequestFailure): void }>;
  * Serves a streaming method over HTTP. The body of the request is a sequence of JSON objects. The response
  * has a line `{"result":…}` for each response, and a last line `{"error":…}` after a failure.
  *
- * @param name The full name of the method, such as `etcdserverpb.Watch/Watch`
+ * @param rpcName The full name of the method, such as `etcdserverpb.Watch/Watch`
  */
 export function streamRoute(
-  name: string,
+  rpcName: string,
   method: StreamMethod,
   openStreams: OpenStreams,
   { failed, meters, bodyBytesMax, incompleteRequests }: RouteDependencies,
 ): HttpHandler {
-  const schema = rpcSchemaOf(name);
-  const meter = meters.forRpc(name);
+  const schema = rpcSchemaOf(rpcName);
+  const meter = meters.forRpc(rpcName);
   return (request, response) => {
     const onEnded = (status: GrpcStatus): void => {
       openStreams.delete(stream);
-      if (status.code !== GrpcCode.OK) failed(name, status, false);
+      if (status.code !== GrpcCode.OK) failed(rpcName, status, false);
     };
     const stream = new HttpStream(request, response, {
       schema,
@@ -74,10 +74,7 @@ class HttpStream implements StreamSink, IncompleteRequest {
   readonly host: string;
   readonly #splitter: JsonSplitter;
   readonly #startedAt: Instant;
-  /**
-   * The JSON requests, and the end marker, that were received but not yet passed to the call. One chunk may
-   * hold thousands of small objects, and the call may pause the stream between two of them.
-   */
+  /** The JSON requests that have arrived but were not passed to the call yet. `END_OF_REQUESTS` follows the last one. The queue is needed because one chunk may hold thousands of requests, and the call may pause the stream between two of them. */
   readonly #pendingRequests = new Deque<string | typeof END_OF_REQUESTS>();
   #call: StreamCall | undefined;
   #isOpen = true;
@@ -97,10 +94,10 @@ class HttpStream implements StreamSink, IncompleteRequest {
   open(method: StreamMethod): void {
     const { request, response } = this;
     response.on("close", () => this.#onDisconnect());
-    const context = parseHttpContext(request);
-    if (typeof context === "string") return this.end(definiteFailure("malformed", context));
-    this.#jsonOptions = context.json;
-    const call = method(context, this);
+    const contextOrError = parseHttpContext(request);
+    if (typeof contextOrError === "string") return this.end(definiteFailure("malformed", contextOrError));
+    this.#jsonOptions = contextOrError.json;
+    const call = method(contextOrError, this);
     if (!this.#isOpen) return;
     this.#call = call;
     response.on("drain", () => {
@@ -181,6 +178,7 @@ class HttpStream implements StreamSink, IncompleteRequest {
     }
   }
 
+  /** Ends the stream because a JSON object is incomplete: the rest is overdue, or too many requests are incomplete. */
   giveUp(reason: "too-late" | "too-many"): void {
     this.abort(
       reason === "too-many"
@@ -192,7 +190,7 @@ class HttpStream implements StreamSink, IncompleteRequest {
   #trackIncomplete(): void {
     const { incompleteRequests } = this.dependencies;
     const { partialBytes } = this.#splitter;
-    // While the stream is paused, the client can't send the rest of its object.
+    // A paused stream doesn't count as incomplete, because the client can't send the rest of its object then.
     if (partialBytes > 0 && !this.#isPaused) incompleteRequests.track(this, partialBytes);
     else incompleteRequests.release(this);
   }
@@ -217,11 +215,11 @@ class HttpStream implements StreamSink, IncompleteRequest {
   }
 }
 
-function toParseFailure(type: string, error: unknown): RequestFailure {
+function toParseFailure(messageTypeName: string, error: unknown): RequestFailure {
   if (error instanceof JsonStreamError && error.code === "message-too-large") {
     return definiteFailure(error.code, error.message);
   }
-  return definiteFailure("malformed", `Cannot read JSON of ${type}: ${messageOf(error)}`);
+  return definiteFailure("malformed", `Cannot read JSON of ${messageTypeName}: ${messageOf(error)}`);
 }
 
 /**

@@ -27,55 +27,55 @@ import {
  * Serves one unary method as a `POST` route with a JSON body. The `Content-Type` header is ignored, because
  * command-line tools send various values.
  *
- * @param name The full name of the method, such as `etcdserverpb.KV/Range`
+ * @param rpcName The full name of the method, such as `etcdserverpb.KV/Range`
  */
-export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteDependencies): HttpHandler {
+export function unaryRoute(rpcName: string, method: ApiMethod, dependencies: RouteDependencies): HttpHandler {
   const { failed, meters, bodyBytesMax, messageBytesMax, entriesMax, incompleteRequests } = dependencies;
-  const messages = { ...rpcSchemaOf(name), entriesMax, acceptsChunks: true };
+  const messages = { ...rpcSchemaOf(rpcName), entriesMax, acceptsChunks: true };
   const meteredMethod = metered(
     jsonMethod(withSizeLimit(method, messageBytesMax), messages),
-    meters.forRpc(name),
+    meters.forRpc(rpcName),
   );
   const tooLargeMessage = `http: request body larger than max (${bodyBytesMax} bytes)`;
   const rejectTooLarge = metered(
     (_request, _context, done) => fail(done, "message-too-large", tooLargeMessage),
-    meters.forRpc(name),
+    meters.forRpc(rpcName),
   );
-  const routeOptions: RouteOptions = { isStrict: findOperation(name)?.isStrict, responseBytesMax: Infinity };
+  const routeOptions: RouteOptions = { isStrict: findOperation(rpcName)?.isStrict, responseBytesMax: Infinity };
   const serve: HttpHandler = (request, response) => {
-    const context = parseHttpContext(request, routeOptions);
+    const contextOrError = parseHttpContext(request, routeOptions);
     readBody(request, bodyBytesMax, incompleteRequests, (body) => {
-      const done = (outcome: CallOutcome): void => sendOutcome(response, name, outcome, failed);
+      const done = (outcome: CallOutcome): void => sendOutcome(response, rpcName, outcome, failed);
       if (body === "gone") return;
       if (body === "too-late") return sendRequestTimeout(response);
       if (body === "too-many") return fail(done, "too-many-requests");
-      if (typeof context === "string") return fail(done, "malformed", context);
-      if (body === "too-large") return void rejectTooLarge(new Uint8Array(0), context, done);
-      const pendingCall = meteredMethod(body, context, done);
+      if (typeof contextOrError === "string") return fail(done, "malformed", contextOrError);
+      if (body === "too-large") return void rejectTooLarge(new Uint8Array(0), contextOrError, done);
+      const pendingCall = meteredMethod(body, contextOrError, done);
       if (pendingCall === undefined) return;
       response.on("close", () => {
         if (!response.writableEnded) pendingCall.abandon();
       });
     });
   };
-  if (findOperation(name)?.large !== "request") return serve;
+  if (findOperation(rpcName)?.large !== "request") return serve;
   return (request, response) =>
     awaitAdmission(request, response, dependencies, (isAdmitted) => {
       if (isAdmitted) void serve(request, response);
-      else sendOutcome(response, name, { kind: "failed", failure: tooManyRequests(RETRY_AFTER_MS) }, failed);
+      else sendOutcome(response, rpcName, { kind: "failed", failure: tooManyRequests(RETRY_AFTER_MS) }, failed);
     });
 }
 
 function sendOutcome(
   response: HttpResponse,
-  name: string,
+  rpcName: string,
   outcome: CallOutcome,
   onFailure: FailureListener,
 ): void {
   if (outcome.kind === "ok" && outcome.json !== undefined) return sendChunkedJson(response, outcome.json);
   if (outcome.kind === "ok") return sendJson(response, 200, outcome.bytes);
   const status = toClientStatus(outcome.failure);
-  onFailure(name, status, outcome.failure.unknownOutcome, outcome.failure.traceparent);
+  onFailure(rpcName, status, outcome.failure.unknownOutcome, outcome.failure.traceparent);
   sendError(response, status, {
     ...failureHeaders(toFailureIdentity(outcome.failure)),
     ...(outcome.failure.unknownOutcome && { "Quorate-Outcome": "unknown" }),

@@ -3,7 +3,7 @@ import { utf8 } from "@quorate/base";
 import { sendResponse, requestPath, type HttpHandler, type HttpRequest } from "@quorate/http-server";
 import type { WebUiCode } from "./web-ui-code";
 
-const DECODER_PATH = "/web-ui-decoder.js";
+const DECODER_SCRIPT_PATH = "/web-ui-decoder.js";
 
 /**
  * Serves the web UI to browsers at `/`, and the UI's decoder script. All other requests go to `fallback`, so
@@ -17,8 +17,8 @@ export function serveWebUi(loadWebUi: () => WebUiCode | undefined, fallback: Htt
   return (request, response) => {
     if (!isWebUiRequest(request)) return fallback(request, response);
     try {
-      const code = webUiHandler === undefined ? loadWebUi() : undefined;
-      webUiHandler ??= code && createWebUiHandler(code);
+      const webUiCode = webUiHandler === undefined ? loadWebUi() : undefined;
+      webUiHandler ??= webUiCode && createWebUiHandler(webUiCode);
     } catch {
       // A failure to read the web UI's files must not crash the process.
       return sendResponse(response, 503, "text/plain", utf8("The code of the web UI can't be loaded.\n"));
@@ -59,7 +59,7 @@ function createWebUiHandler({ script, style, decoder }: WebUiCode): HttpHandler 
   };
   const decoderBytes = utf8(decoder);
   return (request, response) =>
-    requestPath(request) === DECODER_PATH
+    requestPath(request) === DECODER_SCRIPT_PATH
       ? sendResponse(response, 200, "text/javascript; charset=utf-8", decoderBytes, headers)
       : sendResponse(response, 200, "text/html; charset=utf-8", html, headers);
 }
@@ -68,7 +68,7 @@ function isWebUiRequest(request: HttpRequest): boolean {
   const { method, headers } = request;
   if (method !== "GET" && method !== "HEAD") return false;
   const path = requestPath(request);
-  return path === DECODER_PATH || (path === "/" && /text\/html/i.test(headers.accept ?? ""));
+  return path === DECODER_SCRIPT_PATH || (path === "/" && /text\/html/i.test(headers.accept ?? ""));
 }
 
 function cspHash(code: string): string {

@@ -33,7 +33,7 @@ export interface NatsMethod {
    * method accepts only protobuf, because JSON would merely wrap encoded bytes.
    */
   readonly json: JsonMessages | undefined;
-  /** The name in gRPC, if there is one. */
+  /** The method's full name in gRPC, such as `etcdserverpb.KV/Range`, if it has one. */
   readonly rpc?: string;
 }
 
@@ -91,20 +91,16 @@ export function natsMethods(
     authenticator,
     audit,
   );
-  const call = withFirstChecks(
+  const checkedBatchMethod = withFirstChecks(
     traces.batch(batch),
     BATCH_METHOD_NAME,
     { entriesMax: BATCH_ENTRIES_FACTOR * entriesMax, onBug },
     BATCH_LISTS,
   );
-  return [...methods, { service: "kv", method: "batch", call, json: undefined }];
+  return [...methods, { service: "kv", method: "batch", call: checkedBatchMethod, json: undefined }];
 }
 
-/**
- * Wraps one call of a batch with the check for its own permission. The batch as a whole is checked only for
- * the permission "keys", against the gateway's cached users. If authentication was just turned on, the batch
- * passes that check without a caller, so its calls are then checked for "keys" again.
- */
+/** Wraps one call of a batch with the check for that call's permission. The batch as a whole has already been checked for the permission "keys", against the gateway's cached users. So a call that needs only "keys" normally skips its own check. The exception is a batch without a caller, which gets through if authentication was just turned on. */
 function guardedInBatch(permission: Permission, method: ApiMethod, authenticator: Authenticator): ApiMethod {
   const guarded = guardedMethod(permission, method, authenticator);
   if (permission !== "keys") return guarded;

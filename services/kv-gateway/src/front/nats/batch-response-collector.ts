@@ -33,10 +33,7 @@ import {
 import type { ResponseMemoryHandle, CallOutcome } from "../../call/routed-call";
 import { flowOfCall } from "../../call/flows";
 
-/**
- * A batch starts to fetch no further response while it is fetching this many bytes. The limit exists because
- * a member holds several copies of a response while it is fetched.
- */
+/** While a batch is fetching this many bytes from the members, it starts no further fetch. The limit exists because a member holds several copies of a response while it is fetched. */
 const FETCHING_BYTES_MAX = 1024 * 1024;
 
 /** The memory accounting that all batches of a gateway share. */
@@ -56,6 +53,7 @@ export class BatchMemory {
     readonly delivery: Pick<LargeResponseDelivery, "reserveForJoining" | "acquireStreamingSlot">,
   ) {}
 
+  /** True once the batches together buffer half of `bufferedBytesMax`. Smaller responses then stay at their members too. */
   get isFull(): boolean {
     return this.bufferedBytes >= this.bufferedBytesMax / 2;
   }
@@ -126,19 +124,19 @@ export class BatchResponseCollector {
   #respondLarge(): void {
     const unfetchedResponses = [...(this.#unfetchedResponses?.values() ?? [])];
     const chunks = this.#toChunks();
-    const length = chunks.reduce((sum, chunk) => sum + lengthOf(chunk), 0);
+    const responseBytes = chunks.reduce((sum, chunk) => sum + lengthOf(chunk), 0);
     const { delivery } = this.memory;
     const flow = flowOfCall(this.context);
     const isOfWrite = unfetchedResponses.some((parts) => parts.isOfWrite);
-    if (length > MESSAGE_BYTES_MAX) {
+    if (responseBytes > MESSAGE_BYTES_MAX) {
       const acquireSlot: AcquireSlot = (onAcquired) =>
         delivery.acquireStreamingSlot(flow, isOfWrite, onAcquired);
-      const stream = new BatchResponseStream(chunks, length, acquireSlot, () => this.#release());
+      const stream = new BatchResponseStream(chunks, responseBytes, acquireSlot, () => this.#release());
       return this.done({ kind: "ok", bytes: EMPTY_BYTES, stream });
     }
     if (unfetchedResponses.length === 0) return this.#respondInOneMessage(undefined);
-    const bytes = unfetchedResponses.reduce((sum, { totalBytes }) => sum + totalBytes, 0);
-    delivery.reserveForJoining(flow, isOfWrite, bytes, (reservation) =>
+    const unfetchedBytes = unfetchedResponses.reduce((sum, { totalBytes }) => sum + totalBytes, 0);
+    delivery.reserveForJoining(flow, isOfWrite, unfetchedBytes, (reservation) =>
       this.#fetchRemainingResponses(() => this.#respondInOneMessage(reservation)),
     );
   }
@@ -201,13 +199,11 @@ export class BatchResponseCollector {
   }
 }
 
+/** A piece of a batch's response: bytes in memory, or a call's response that must still be fetched from its member. */
 type Chunk = Uint8Array | PartFetcher;
 type AcquireSlot = (onAcquired: (slot: Pick<MemoryReservation, "release">) => void) => void;
 
-/**
- * Provides a batch's response chunk by chunk. The streaming slot is acquired only when the client requests
- * the first chunk, so a client that has given up never takes a slot.
- */
+/** Provides a batch's response chunk by chunk. That needs a streaming slot, of which there are few. The slot is acquired only when the client requests the first chunk, so a client that has given up never takes one. */
 class BatchResponseStream implements AnswerStream {
   #nextChunkIndex = 0;
   #slot: Pick<MemoryReservation, "release"> | undefined;

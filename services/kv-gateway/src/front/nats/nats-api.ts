@@ -43,6 +43,7 @@ import { rangeTooLargeFailure, responseTooLargeFailure } from "./response-too-la
 
 /** What the gateway must know about the sender of a NATS request in order to respond. */
 export interface NatsCaller {
+  /** The NATS subject on which the caller expects the response. */
   readonly reply: string;
   /**
    * True if the client accepts a response in several messages. False for a plain NATS client, which needs a
@@ -81,13 +82,10 @@ const JSON_ENCODINGS = {
 
 type JsonEncoding = (typeof JSON_ENCODINGS)[keyof typeof JSON_ENCODINGS];
 
-/** Decides which clients come to this gateway. See `ServiceEndpoint` and `InstanceOptions`. */
+/** The callbacks that decide which NATS clients send their requests to this gateway. See `ServiceEndpoint` and `InstanceOptions`. */
 export type ClientAffinity = Pick<ServiceEndpoint, "takesOwnClients" | "takesOwnReads"> &
   Partial<Pick<InstanceOptions, "state" | "sawRequestOfGroup">> & {
-    /**
-     * Returns the current write epoch, if it is known. The client library must send this epoch with its
-     * writes.
-     */
+    /** Returns the current write epoch, if it is known. The client library must send this epoch with its writes, so that the leader can reject late writes. */
     readonly epoch?: () => string | undefined;
   };
 
@@ -184,21 +182,21 @@ export class NatsApi {
   }
 
   #createHandler({ service, method, call, json }: NatsMethod): NatsRequestHandler {
-    const name = `${service}.${method}`;
+    const methodName = `${service}.${method}`;
     const jsonCall = json === undefined ? undefined : jsonMethod(call, json);
     return (message, caller) => {
       const contentType = contentTypeOf(message.headers);
-      if (contentType === "protobuf") return this.#runCall(name, call, message, caller, undefined);
+      if (contentType === "protobuf") return this.#runCall(methodName, call, message, caller, undefined);
       if (contentType !== undefined && jsonCall !== undefined)
-        return this.#runCall(name, jsonCall, message, caller, JSON_ENCODINGS[contentType]);
+        return this.#runCall(methodName, jsonCall, message, caller, JSON_ENCODINGS[contentType]);
       const supportedContentTypes = jsonCall === undefined ? "application/protobuf" : CONTENT_TYPE_NAMES;
-      const text = `${name} takes ${supportedContentTypes}, not ${headerOf(message.headers, "content-type") ?? "this"}`;
-      this.#fail(name, caller, definiteFailure("unsupported-content-type", text));
+      const text = `${methodName} takes ${supportedContentTypes}, not ${headerOf(message.headers, "content-type") ?? "this"}`;
+      this.#fail(methodName, caller, definiteFailure("unsupported-content-type", text));
     };
   }
 
   #runCall(
-    name: string,
+    methodName: string,
     call: ApiMethod,
     message: InboundMessage,
     caller: NatsCaller,
@@ -209,14 +207,14 @@ export class NatsApi {
     const timeout = headerOf(message.headers, "grpc-timeout");
     const timeoutMs = parseGrpcTimeoutMs(timeout);
     if (timeoutMs === undefined) {
-      return this.#fail(name, caller, definiteFailure("malformed", invalidTimeoutText(timeout)));
+      return this.#fail(methodName, caller, definiteFailure("malformed", invalidTimeoutText(timeout)));
     }
     const writeSequenceHeader = headerOf(message.headers, "quorate-write");
     const writeSequence =
       writeSequenceHeader === undefined ? undefined : parseWriteSequence(writeSequenceHeader);
     if (writeSequenceHeader !== undefined && writeSequence === undefined)
       return this.#fail(
-        name,
+        methodName,
         caller,
         definiteFailure("malformed", `the header ${WRITE_SEQUENCE_HEADER} is invalid`),
       );
@@ -225,12 +223,12 @@ export class NatsApi {
     const epoch = writeSequence && this.affinity.epoch?.();
     if (epoch !== undefined && epoch !== writeSequence!.epoch) return this.#refuse(caller, staleWrite(epoch));
     const token = parseAuthorization(headerOf(message.headers, "authorization"));
-    const service = parseServiceHeader(headerOf(message.headers, "quorate-service"));
+    const clientServiceName = parseServiceHeader(headerOf(message.headers, "quorate-service"));
     const { wholeBytesMax } = this.transport;
     const context: CallContext = {
       timeoutMs,
       requireLeader,
-      client: { protocol: "nats", address: callerFromReplySubject(caller.reply), service },
+      client: { protocol: "nats", address: callerFromReplySubject(caller.reply), service: clientServiceName },
       json: jsonEncoding?.options,
       stamp: writeSequence,
       token,
@@ -240,27 +238,27 @@ export class NatsApi {
     // Copy the payload: it is valid only in this handler, but the call keeps its bytes until they are sent to
     // a member. `slice` would not copy if the payload is a Buffer.
     call(new Uint8Array(message.payload), context, (outcome) =>
-      this.#respond(name, caller, jsonEncoding?.headers, outcome),
+      this.#respond(methodName, caller, jsonEncoding?.headers, outcome),
     );
   }
 
-  #respond(name: string, caller: NatsCaller, headers: Headers | undefined, outcome: CallOutcome): void {
-    const bytesMax = this.transport.wholeBytesMax;
+  #respond(methodName: string, caller: NatsCaller, headers: Headers | undefined, outcome: CallOutcome): void {
+    const brokerMessageBytesMax = this.transport.wholeBytesMax;
     if (outcome.kind === "failed") {
-      const isRangeTooLarge = outcome.failure.code === "answer-too-large" && name === "kv.range";
-      const isPlainClient = !caller.takesParts && bytesMax !== undefined;
+      const isRangeTooLarge = outcome.failure.code === "answer-too-large" && methodName === "kv.range";
+      const needsSingleMessage = !caller.takesParts && brokerMessageBytesMax !== undefined;
       return this.#fail(
-        name,
+        methodName,
         caller,
-        isRangeTooLarge && isPlainClient ? rangeTooLargeFailure(bytesMax) : outcome.failure,
+        isRangeTooLarge && needsSingleMessage ? rangeTooLargeFailure(brokerMessageBytesMax) : outcome.failure,
       );
     }
     const isSent = this.#send(caller.reply, outcome, { whole: !caller.takesParts, headers });
     if (isSent || this.transport.status !== "connected") return;
     this.#fail(
-      name,
+      methodName,
       caller,
-      responseTooLargeFailure(name, (outcome.stream ?? outcome.chunks ?? outcome.bytes).length, bytesMax),
+      responseTooLargeFailure(methodName, (outcome.stream ?? outcome.chunks ?? outcome.bytes).length, brokerMessageBytesMax),
     );
   }
 
@@ -283,9 +281,9 @@ export class NatsApi {
     return isSent;
   }
 
-  #fail(name: string, caller: NatsCaller, failure: RequestFailure): void {
-    this.failed(name, toClientStatus(failure), failure.unknownOutcome, failure.traceparent);
-    caller.countError(`${name}: ${publicTextOf(failure)}`);
+  #fail(methodName: string, caller: NatsCaller, failure: RequestFailure): void {
+    this.failed(methodName, toClientStatus(failure), failure.unknownOutcome, failure.traceparent);
+    caller.countError(`${methodName}: ${publicTextOf(failure)}`);
     this.#refuse(caller, failure);
   }
 

@@ -14,22 +14,21 @@ const GENERAL_ADVICE = "ask over HTTP or with the client library, which take lar
 /**
  * Returns the failure of a call whose response doesn't fit into one message.
  *
- * @param name The method: `kv.range`.
+ * @param methodName The method: `kv.range`.
  * @param bytesMax The largest message of the broker; `undefined`: unknown.
  */
 export function responseTooLargeFailure(
-  name: string,
-  bytes: number,
+  methodName: string,
+  responseBytes: number,
   bytesMax: number | undefined,
 ): RequestFailure {
-  const sizeExplanation = `its answer has ${bytes} bytes, and the broker carries ${bytesMax ?? "fewer"} in one message (max_payload)`;
-  if (isReadOnlyMethod(name)) return readTooLargeFailure(name, sizeExplanation);
-  // The write has taken effect. It is reported as an unknown outcome, because plain NATS clients know that as
-  // the sign of a write that may have happened. The detail text gives the exact result.
+  const sizeExplanation = `its answer has ${responseBytes} bytes, and the broker carries ${bytesMax ?? "fewer"} in one message (max_payload)`;
+  if (isReadOnlyMethod(methodName)) return readTooLargeFailure(methodName, sizeExplanation);
+  // The write has taken effect. It is still reported as an unknown outcome, because that tells a plain NATS client that the write may have happened. The detail text says that it did.
   return {
     code: "message-too-large",
     unknownOutcome: true,
-    detail: `quorate: ${name} was carried out, but ${sizeExplanation}: ${formatAdvice(name)}`,
+    detail: `quorate: ${methodName} was carried out, but ${sizeExplanation}: ${formatAdvice(methodName)}`,
   };
 }
 

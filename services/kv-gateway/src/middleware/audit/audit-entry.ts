@@ -1,8 +1,9 @@
 /** What a request did, or tried to do, with a key or a range of keys. */
 export type KeyAction = "compare" | "read" | "put" | "delete" | "watch" | "grant" | "revoke";
 
-/** One key or range of a request. Keys are formatted by `keyText`. */
+/** One key or range of a request. Keys are percent-encoded (see `keyText`). */
 export interface AuditedKey {
+  /** What the request did with the key, or tried to do. */
   readonly do: KeyAction;
   readonly key: string;
   /** The end of a range, as in etcd: `%00` means all keys from `key` on. Absent: only `key`. */
@@ -70,7 +71,7 @@ export interface AuditEntry extends AuditedRequest {
   /** The revision of the store after the request. */
   readonly revision?: number;
   readonly outcome: AuditOutcome;
-  /** Why the request failed: the code of `FailureCode`. */
+  /** Why the request failed, as a `FailureCode`. */
   readonly error?: string;
   /**
    * True if the gateway could not describe the request because of a bug. The entry then has no keys, details

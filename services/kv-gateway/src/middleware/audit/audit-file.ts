@@ -18,11 +18,8 @@ export interface AuditFileOptions {
 /** The limit for the lines that wait to be written, in bytes. */
 export const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 /** How long the file waits after a failed write before it tries again. */
-const RETRY_MS = 1000;
-/**
- * The minimum interval between two checks of whether the audit file was deleted, renamed or truncated. A
- * write runs the check when it is due.
- */
+const WRITE_RETRY_DELAY_MS = 1000;
+/** The minimum interval between two checks of whether the audit file was deleted, renamed or truncated. The check has no timer: the first write after this interval runs it. */
 const FILE_CHECK_INTERVAL_MS = 1000;
 const LINE_FEED = 0x0a;
 
@@ -38,7 +35,7 @@ const writeAsync = promisify(write);
  * written together, without an fsync. If a write fails, the lines stay in memory and the write is retried.
  */
 export class AuditFile {
-  #descriptor: number;
+  #fileDescriptor: number;
   #fileBytes: number;
   #pendingLines: string[] = [];
   /** Bytes of the lines that wait, and of those that are being written. */
@@ -54,6 +51,7 @@ export class AuditFile {
   /** True while the current chunk waits for the check that the file wasn't deleted, renamed or truncated. */
   #isCheckingFile = false;
   #lastWriteError: string | undefined;
+  /** Set while `close` waits. Called when all lines are written, or when a write fails. */
   #onIdle: (() => void) | undefined;
 
   /** @throws {NodeJS.ErrnoException} The file can't be opened. */
@@ -61,13 +59,13 @@ export class AuditFile {
     private readonly options: AuditFileOptions,
     private readonly clock: Clock,
     private readonly logger: Pick<Logger, "info" | "warn" | "error">,
-    /** Called when the backlog has shrunk after {@link AuditFile.append} has refused a line. */
+    /** Called after {@link AuditFile.append} has dropped lines, as soon as the backlog has room again. */
     private readonly onRecovered: () => void,
   ) {
     // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-    this.#descriptor = openSync(options.path, "a+", 0o600);
+    this.#fileDescriptor = openSync(options.path, "a+", 0o600);
     // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-    this.#fileBytes = fstatSync(this.#descriptor).size;
+    this.#fileBytes = fstatSync(this.#fileDescriptor).size;
     if (this.#endsWithinLine()) this.#pendingLines.push("");
     process.on("exit", this.#onExit);
   }
@@ -111,10 +109,10 @@ export class AuditFile {
     }
     this.#retryTimer?.cancel();
     process.off("exit", this.#onExit);
-    await closeAsync(this.#descriptor);
-    const unwrittenLines =
+    await closeAsync(this.#fileDescriptor);
+    const unwrittenLineCount =
       this.#currentChunk?.subarray(this.#writtenChunkBytes).filter((byte) => byte === LINE_FEED).length ?? 0;
-    return unwrittenLines + this.#pendingLines.length;
+    return unwrittenLineCount + this.#pendingLines.length;
   }
 
   /**
@@ -127,9 +125,9 @@ export class AuditFile {
     if (this.#currentChunk !== undefined && this.#writtenChunkBytes > 0) return;
     try {
       // eslint-disable-next-line quorate/no-blocking-calls -- the process ends
-      if (this.#isCheckingFile) writeSync(this.#descriptor, this.#currentChunk!);
+      if (this.#isCheckingFile) writeSync(this.#fileDescriptor, this.#currentChunk!);
       // eslint-disable-next-line quorate/no-blocking-calls -- the process ends
-      if (this.#pendingLines.length > 0) writeSync(this.#descriptor, encodeLines(this.#pendingLines));
+      if (this.#pendingLines.length > 0) writeSync(this.#fileDescriptor, encodeLines(this.#pendingLines));
     } catch {
       // The process is exiting, so the error can't be reported.
     }
@@ -177,7 +175,7 @@ export class AuditFile {
       while (this.#writtenChunkBytes < chunk.length) {
         const remainingBytes = chunk.length - this.#writtenChunkBytes;
         const { bytesWritten } = await writeAsync(
-          this.#descriptor,
+          this.#fileDescriptor,
           chunk,
           this.#writtenChunkBytes,
           remainingBytes,
@@ -222,7 +220,7 @@ export class AuditFile {
       });
     this.#lastWriteError = error.message;
     if (this.#onIdle !== undefined) return this.#onIdle();
-    this.#retryTimer = this.clock.setTimer(RETRY_MS, () => {
+    this.#retryTimer = this.clock.setTimer(WRITE_RETRY_DELAY_MS, () => {
       this.#currentWrite = this.#write(this.#currentChunk!, true);
     });
   }
@@ -234,7 +232,7 @@ export class AuditFile {
   async #checkFile(chunk: Buffer): Promise<void> {
     const { path } = this.options;
     const statsAtPath = await stat(path).catch(ignoreNotFound);
-    const { ino, dev, size } = await fstatAsync(this.#descriptor);
+    const { ino, dev, size } = await fstatAsync(this.#fileDescriptor);
     if (statsAtPath?.ino !== ino || statsAtPath.dev !== dev) {
       await this.#reopen();
       this.logger.warn("the audit log was deleted or renamed: writing to a new file", { path });
@@ -257,9 +255,9 @@ export class AuditFile {
   }
 
   async #reopen(): Promise<void> {
-    const oldDescriptor = this.#descriptor;
-    this.#descriptor = await openAsync(this.options.path, "a+", 0o600);
-    this.#fileBytes = (await fstatAsync(this.#descriptor)).size;
+    const oldDescriptor = this.#fileDescriptor;
+    this.#fileDescriptor = await openAsync(this.options.path, "a+", 0o600);
+    this.#fileBytes = (await fstatAsync(this.#fileDescriptor)).size;
     await closeAsync(oldDescriptor);
   }
 
@@ -268,7 +266,7 @@ export class AuditFile {
     if (this.#fileBytes === 0) return false;
     const lastByte = Buffer.alloc(1);
     // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-    readSync(this.#descriptor, lastByte, 0, 1, this.#fileBytes - 1);
+    readSync(this.#fileDescriptor, lastByte, 0, 1, this.#fileBytes - 1);
     return lastByte[0] !== LINE_FEED;
   }
 }

@@ -12,7 +12,7 @@ export interface AuditFilterOptions {
   /** Users whose requests are left out. */
   readonly exceptUsers: readonly string[];
   /**
-   * If not empty, a request with keys is recorded only if it touches one of these prefixes (formatted by
+   * If not empty, a request with keys is recorded only if it touches one of these prefixes (percent-encoded by
    * `keyText`). Requests without keys are not affected.
    */
   readonly prefixes: readonly string[];
@@ -30,6 +30,7 @@ export class AuditFilter {
     this.#prefixes = prefixes.map((prefix) => selectPrefix(parseKeyText(prefix)));
   }
 
+  /** True if a request with this operation, outcome and user is recorded. Its keys are checked separately. */
   wants(operation: string, kind: AuditKind, outcome: AuditOutcome, user: string | undefined): boolean {
     if (user !== undefined && this.#excludedUsers.has(user)) return false;
     if (outcome === "denied" && this.#auditedRequests.has("denied")) return true;
@@ -40,6 +41,7 @@ export class AuditFilter {
     return this.#auditedRequests.has(kind) || this.#auditedRequests.has(operation);
   }
 
+  /** True if any of the keys touches a configured prefix. Also true if there are no keys or no prefixes. */
   wantsKeys(keys: readonly AuditedKey[] | undefined): boolean {
     if (this.#prefixes.length === 0 || keys === undefined) return true;
     return keys.some((key) => this.#prefixes.some((prefix) => isSelected(key, prefix)));

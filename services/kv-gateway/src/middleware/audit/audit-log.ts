@@ -65,22 +65,22 @@ export class AuditLog {
   #appendInParts(entry: NewEntry): void {
     const { keys } = entry;
     if (keys === undefined || keys.length < SPLIT_KEY_COUNT_MIN) return this.#append(entry);
-    let part = 1;
+    let partNumber = 1;
     for (const keysOfPart of slicesBySize(keys, estimateKeyBytes, ENTRY_KEY_BYTES_MAX)) {
-      this.#append(part === 1 ? { ...entry, keys: keysOfPart } : { ...entry, keys: keysOfPart, part });
-      part += 1;
+      this.#append(partNumber === 1 ? { ...entry, keys: keysOfPart } : { ...entry, keys: keysOfPart, part: partNumber });
+      partNumber += 1;
     }
   }
 
   /** Writes the last entries. Nothing may be recorded afterwards. */
   async close(): Promise<void> {
     this.#recordSystemEntry("AuditStop");
-    const unwrittenLines = await this.#file.close();
-    if (unwrittenLines === 0) return;
+    const unwrittenLineCount = await this.#file.close();
+    if (unwrittenLineCount === 0) return;
     const { path } = this.options;
     this.logger.error("the last entries of the audit log could not be written", {
       path,
-      entries: unwrittenLines,
+      entries: unwrittenLineCount,
     });
   }
 

@@ -4,9 +4,9 @@ import { isSelected, selectKey, selectPrefix, type KeySelection } from "./key-se
 
 /** A search of the audit log. An entry must match all fields that are set. */
 export interface AuditQuery {
-  /** A key, formatted by `keyText`. A range that contains this key matches, too. */
+  /** A percent-encoded key (see `keyText`). An entry with a range that contains this key matches, too. */
   readonly key?: string;
-  /** A key prefix, in the same format. */
+  /** A percent-encoded key prefix. */
   readonly prefix?: string;
   readonly user?: string;
   /**
@@ -16,9 +16,9 @@ export interface AuditQuery {
   readonly operation?: string;
   /** True: only refused requests. */
   readonly denied?: boolean;
-  /** The earliest time, in the format of the entries. */
+  /** Older entries don't match. The time is in ISO 8601 format and UTC, as in the entries. */
   readonly since?: string;
-  /** Only the entries that granted or ended these leases, in hexadecimal. */
+  /** Lease ids in hexadecimal. Only the entries that granted or ended one of these leases match. */
   readonly leases?: readonly string[];
   /** The maximum number of entries to return. If more entries match, the newest are returned. */
   readonly limit: number;
@@ -79,4 +79,5 @@ export function linePrefilter({ key, prefix, since, leases }: AuditQuery): (line
 }
 
 const LEASE_ID_PATTERN = /(?<="lease":")[^"]*/g;
+/** The beginning of every line of the audit log. The entry's time follows it. */
 const TIME_FIELD_PREFIX = '{"time":"';

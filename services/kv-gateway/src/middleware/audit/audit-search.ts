@@ -26,15 +26,15 @@ export interface AuditSearchResult {
  * @throws {NodeJS.ErrnoException} There is no such file, or it can't be read.
  */
 export function searchAuditLog(path: string, query: AuditQuery): AuditSearchResult {
-  const files = openAllFiles(path);
+  const fileDescriptors = openAllFiles(path);
   const matches = new NewestLines(query.limit);
   const mayMatch = linePrefilter(query);
   const isMatch = entryMatcher(query);
   let unreadableLines = 0;
   try {
-    for (const file of files.reverse()) {
-      if (query.since !== undefined && fstatSync(file).mtime.toISOString() < query.since) continue;
-      forEachLine(file, (line) => {
+    for (const fileDescriptor of fileDescriptors.reverse()) {
+      if (query.since !== undefined && fstatSync(fileDescriptor).mtime.toISOString() < query.since) continue;
+      forEachLine(fileDescriptor, (line) => {
         if (line === "" || !mayMatch(line)) return;
         const entry = parseAuditEntry(line);
         if (entry === undefined) unreadableLines += 1;
@@ -42,7 +42,7 @@ export function searchAuditLog(path: string, query: AuditQuery): AuditSearchResu
       });
     }
   } finally {
-    for (const file of files) closeSync(file);
+    for (const file of fileDescriptors) closeSync(file);
   }
   return { lines: matches.lines.drain(), isCut: matches.isCut, unreadableLines };
 }
@@ -64,27 +64,27 @@ export function parseAuditEntry(line: string): AuditEntry | undefined {
  * gateway may rotate them during the search.
  */
 function openAllFiles(path: string): number[] {
-  const files = [openSync(path, "r")];
-  const seenInodes = new Set([fstatSync(files[0]!).ino]);
+  const fileDescriptors = [openSync(path, "r")];
+  const seenInodes = new Set([fstatSync(fileDescriptors[0]!).ino]);
   for (let fileNumber = 1; ; fileNumber += 1) {
     try {
-      const file = openSync(`${path}.${fileNumber}`, "r");
-      const { ino } = fstatSync(file);
-      if (seenInodes.has(ino)) closeSync(file);
-      else files.push(file);
+      const fileDescriptor = openSync(`${path}.${fileNumber}`, "r");
+      const { ino } = fstatSync(fileDescriptor);
+      if (seenInodes.has(ino)) closeSync(fileDescriptor);
+      else fileDescriptors.push(fileDescriptor);
       seenInodes.add(ino);
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return files;
-      for (const file of files) closeSync(file);
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return fileDescriptors;
+      for (const file of fileDescriptors) closeSync(file);
       throw error;
     }
   }
 }
 
-function forEachLine(file: number, visit: (line: string) => void): void {
+function forEachLine(fileDescriptor: number, visit: (line: string) => void): void {
   const chunk = Buffer.alloc(READ_CHUNK_BYTES);
   let partialLine: Buffer[] = [];
-  for (let bytesRead = readSync(file, chunk); bytesRead > 0; bytesRead = readSync(file, chunk)) {
+  for (let bytesRead = readSync(fileDescriptor, chunk); bytesRead > 0; bytesRead = readSync(fileDescriptor, chunk)) {
     let lineStart = 0;
     for (
       let lineEnd = chunk.indexOf(LINE_FEED);
@@ -109,6 +109,7 @@ function forEachLine(file: number, visit: (line: string) => void): void {
 class NewestLines {
   readonly lines = new Deque<string>();
   #characterCount = 0;
+  /** True once an older line was dropped to stay within the limits. */
   isCut = false;
 
   constructor(private readonly limit: number) {}

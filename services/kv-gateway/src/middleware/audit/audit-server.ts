@@ -33,6 +33,7 @@ export type AuditMessage =
 export interface AuditServerOptions {
   /** A random id of this gateway. */
   readonly id: string;
+  /** The name of this gateway. */
   readonly gateway: string;
   /**
    * Returns the hexadecimal id of the gateway's home member (the member whose id and status the gateway

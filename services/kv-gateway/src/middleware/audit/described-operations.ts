@@ -52,6 +52,7 @@ import { formatAuditedKey } from "./key-text";
  * `describe` extracts.
  */
 export interface DescribedOperation {
+  /** The kind of operation, such as "read" or "write", or a function that derives it from the request. */
   readonly kind: AuditKind | ((request: Uint8Array) => AuditKind);
   /**
    * Extracts the fields of an entry from a request and its response.
@@ -84,13 +85,13 @@ interface Decoder<T> {
   decode(bytes: Uint8Array): T;
 }
 
-/** Builds a description whose `toDetails` come from the decoded request. */
+/** Builds the `describe` function of an operation whose audit entry has only details. `toDetails` extracts them from the decoded request. */
 function describeByDetails<T>(
-  type: Decoder<T>,
+  requestDecoder: Decoder<T>,
   toDetails: (request: T) => Readonly<Record<string, string>>,
 ): Pick<DescribedOperation, "describe"> {
   return {
-    describe: (bytes) => ({ details: truncateValues(toDetails(decodeMessage("request", type, bytes))) }),
+    describe: (bytes) => ({ details: truncateValues(toDetails(decodeMessage("request", requestDecoder, bytes))) }),
   };
 }
 
@@ -213,8 +214,8 @@ const AUDIT_OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>
   },
   "etcdserverpb.Auth/RoleGrantPermission": {
     describe: (bytes) => {
-      const type = etcdserverpb.AuthRoleGrantPermissionRequest;
-      const { name, perm } = decodeMessage("request", type, bytes);
+      const requestDecoder = etcdserverpb.AuthRoleGrantPermissionRequest;
+      const { name, perm } = decodeMessage("request", requestDecoder, bytes);
       if (perm == null) return { details: truncateValues({ role: name }) };
       const { access, key, rangeEnd } = permissionFromWire(perm);
       return {
@@ -225,8 +226,8 @@ const AUDIT_OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>
   },
   "etcdserverpb.Auth/RoleRevokePermission": {
     describe: (bytes) => {
-      const type = etcdserverpb.AuthRoleRevokePermissionRequest;
-      const { role, key, rangeEnd } = decodeMessage("request", type, bytes);
+      const requestDecoder = etcdserverpb.AuthRoleRevokePermissionRequest;
+      const { role, key, rangeEnd } = decodeMessage("request", requestDecoder, bytes);
       return {
         keys: [auditedKey("revoke", keyRangeFromWire(key, rangeEnd))],
         details: truncateValues({ role }),
@@ -301,15 +302,15 @@ function leaderDetails({
  */
 export function auditedKey(action: KeyAction, { key, rangeEnd }: KeyRange): AuditedKey {
   const { text, truncated } = formatAuditedKey(key);
-  const audited: AuditedKey = {
+  const auditedStartKey: AuditedKey = {
     do: action,
     key: text,
     ...(truncated && { keyBytes: truncated.bytes, keySha256: truncated.sha256 }),
   };
-  if (rangeEnd === undefined || rangeEnd.length === 0) return audited;
+  if (rangeEnd === undefined || rangeEnd.length === 0) return auditedStartKey;
   const end = formatAuditedKey(rangeEnd);
   return {
-    ...audited,
+    ...auditedStartKey,
     end: end.text,
     ...(end.truncated && { endBytes: end.truncated.bytes, endSha256: end.truncated.sha256 }),
   };

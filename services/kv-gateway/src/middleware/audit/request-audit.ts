@@ -103,6 +103,7 @@ export class RequestAudit {
     };
   }
 
+  /** True while requests that need an audit entry are refused, because the audit log can't write its entries. */
   get isRefusing(): boolean {
     return this.refusesWhenBehind && this.dependencies.log.isBehind;
   }
@@ -150,6 +151,7 @@ function withAbandonListener(pendingCall: Abandonable, onAbandon: () => void): A
  */
 class AuditedCall implements CallObserver {
   #user: string | undefined;
+  /** True once a part of this request, such as a watcher or a call of a batch, was passed to the audit filter on its own. */
   #hasRecordedParts = false;
   #hasSentResponse = false;
   #isFinished = false;
@@ -189,10 +191,7 @@ class AuditedCall implements CallObserver {
     this.#recordOutcome(request, { outcome: "ok" }, bytes, parts === undefined);
   }
 
-  /**
-   * Called when a stream that runs until its caller disconnects sends a response. The first response records
-   * the stream as successful. After that, the stream gets another entry only if its permission is revoked.
-   */
+  /** Called for each response of an endless stream, which runs until its caller disconnects. The first response records the stream as successful. After that, the stream gets another entry only if its permission is revoked. */
   onStreamResponse(request: Uint8Array): void {
     if (this.#isFinished || this.#hasSentResponse) return;
     this.#recordOutcome(request, { outcome: "ok" });
@@ -245,11 +244,11 @@ class AuditedCall implements CallObserver {
     try {
       if (!filter.wants(operation.name, typeof kind === "string" ? kind : kind(), result.outcome, user))
         return;
-      const request = describe();
-      if (!filter.wantsKeys(request.keys)) return;
+      const requestDescription = describe();
+      if (!filter.wantsKeys(requestDescription.keys)) return;
       const revision =
         response !== undefined && operation.hasHeader === true ? decodeHeaderRevision(response) : 0;
-      this.#write(request, revision, result);
+      this.#write(requestDescription, revision, result);
     } catch (error) {
       // A request that can't be decoded can't be described, and it had no effect.
       if (error instanceof DecodeError && result.outcome !== "ok") return;
@@ -261,25 +260,25 @@ class AuditedCall implements CallObserver {
   }
 
   #write(
-    request: AuditedRequest | Pick<AuditEntry, "incomplete">,
+    requestDescription: AuditedRequest | Pick<AuditEntry, "incomplete">,
     revision: number,
     { outcome, error }: AuditResult,
   ): void {
     const { operation, user } = this;
     const { client, traceparent } = this.context;
     const parent = this.#parent;
-    const trace = traceparent === undefined ? undefined : traceIdsOf(traceparent)?.traceId;
+    const traceId = traceparent === undefined ? undefined : traceIdsOf(traceparent)?.traceId;
     this.dependencies.log.record({
       ...(user !== undefined && { user }),
       ...client,
       operation: operation.name,
       ...(parent !== undefined &&
         parent.operation.hasPartEntries !== true && { within: parent.operation.name }),
-      ...request,
+      ...requestDescription,
       ...(revision > 0 && { revision }),
       outcome,
       ...(error !== undefined && { error }),
-      ...(trace !== undefined && { trace }),
+      ...(traceId !== undefined && { trace: traceId }),
     });
   }
 }

@@ -19,34 +19,28 @@ export type AccessCallback = (result: Pick<AuthSnapshot, "access"> | RequestFail
 
 /** A caller that waits for newer users and roles. */
 interface AuthStateWaiter {
-  /**
-   * The auth version that is new enough for this waiter. If `undefined`, only a linearizable read ends the
-   * wait.
-   */
+  /** The wait ends when the cache reaches this version of the users and roles. If `undefined`, only a linearizable read ends the wait. */
   readonly version: number | undefined;
   readonly done: () => void;
 }
 
-/**
- * How long a request that must also work without a quorum waits for a linearizable read of the users and
- * roles. The timeout is short so that the web UI can show a lost member within two seconds.
- */
+/** The timeout for a linearizable read of the users and roles, for requests that must also work without a quorum. It is short so that the web UI can show a lost member within two seconds. */
 const OPTIONAL_QUORUM_TIMEOUT_MS = 250;
 /**
  * If the cluster has no users, a new watch waits only this long for a linearizable read of the auth state,
  * and then starts without it.
  */
-const NO_USERS_TIMEOUT_MS = 1000;
+const READ_WITHOUT_USERS_TIMEOUT_MS = 1000;
 /**
  * How long a login waits for a quorum before it falls back to the cached users. The fallback can only issue a
  * health token, which has few permissions.
  */
 const LOGIN_TIMEOUT_MS = 1000;
-const RETRY_MS = 100;
+const RETRY_DELAY_MS = 100;
 /**
  * How often the users and roles are read. A gateway learns of a change by another gateway within this time.
  */
-const REFRESH_MS = 2000;
+const REFRESH_INTERVAL_MS = 2000;
 
 /**
  * This gateway's cache of the users and roles. Each caller chooses how fresh the cached state must be. If the
@@ -54,6 +48,7 @@ const REFRESH_MS = 2000;
  */
 export class AuthView {
   #encodedState: Uint8Array = EMPTY_BYTES;
+  /** The cached users and roles, in the form that checks permissions. */
   #access: AccessControl | undefined;
   readonly #changeListeners = new Set<() => void>();
   readonly #waiters = new Set<AuthStateWaiter>();
@@ -107,12 +102,7 @@ export class AuthView {
     this.#read("serializable", this.requestTimeoutMs, done, { isRevisionHidden: true });
   }
 
-  /**
-   * Provides the users and roles as the gateway's home member (the member whose id it reports) has applied
-   * them, or as the leader has if there is no home member. This needs no ReadIndex round. For checking a
-   * login it is as good as {@link recent}, because a change that affects logins is acknowledged only after
-   * {@link whenAllApplied}.
-   */
+  /** Provides the users and roles that the gateway's home member has applied. Without a home member, it uses the leader's. This needs no ReadIndex round. The result is still fresh enough to check a caller's credentials: a change that affects logins is acknowledged only after the members have applied it (see {@link whenAllApplied}). */
   applied(done: AccessCallback): void {
     const member = this.directory.homeMember ?? this.tracker.leader?.member;
     if (member === undefined) return this.known(done);
@@ -126,10 +116,7 @@ export class AuthView {
     });
   }
 
-  /**
-   * Waits until each member has applied all acknowledged writes. A member that is too slow for {@link recent}
-   * is skipped.
-   */
+  /** Waits until each member has applied all acknowledged writes. A member that needs longer than `OPTIONAL_QUORUM_TIMEOUT_MS` is skipped. */
   whenAllApplied(done: () => void): void {
     const members = this.directory.knownMembers;
     let pendingCount = members.length;
@@ -188,7 +175,7 @@ export class AuthView {
     this.#read("serializable", this.requestTimeoutMs, done, { isRevisionHidden });
   }
 
-  /** True if {@link access} has this version or a later one. */
+  /** True if the cached users and roles have this auth version or a later one. */
   knows(version: number | undefined): boolean {
     return (
       version !== undefined && this.#access !== undefined && authVersionOf(this.#access.state) >= version
@@ -231,7 +218,7 @@ export class AuthView {
   #readForWaiters(): void {
     if (this.#isReading || this.#isClosed || this.#waiters.size === 0) return;
     this.#isReading = true;
-    const coveredWaiters = [...this.#waiters];
+    const waitersAtReadStart = [...this.#waiters];
     const readAgain = (): void => {
       this.#isReading = false;
       this.#readForWaiters();
@@ -240,12 +227,12 @@ export class AuthView {
       if (this.#isClosed) return;
       const hasFailed = "code" in result;
       this.#resumeWaiters(
-        hasFailed ? coveredWaiters.filter((waiter) => this.#needsNoQuorum(waiter)) : coveredWaiters,
+        hasFailed ? waitersAtReadStart.filter((waiter) => this.#needsNoQuorum(waiter)) : waitersAtReadStart,
       );
-      if (hasFailed) this.#retryTimer = this.clock.setTimer(RETRY_MS, readAgain);
+      if (hasFailed) this.#retryTimer = this.clock.setTimer(RETRY_DELAY_MS, readAgain);
       else readAgain();
     };
-    const timeoutMs = this.#hasNoUsers ? NO_USERS_TIMEOUT_MS : this.requestTimeoutMs;
+    const timeoutMs = this.#hasNoUsers ? READ_WITHOUT_USERS_TIMEOUT_MS : this.requestTimeoutMs;
     this.#read("linearizable", timeoutMs, onResult, { isRevisionHidden: true });
   }
 
@@ -257,7 +244,7 @@ export class AuthView {
     if (this.#isClosed) return;
 
     this.#refreshTimer = this.clock.setTimer(delayMs, () =>
-      this.#read("serializable", this.requestTimeoutMs, () => this.#refreshLater(REFRESH_MS), {
+      this.#read("serializable", this.requestTimeoutMs, () => this.#refreshLater(REFRESH_INTERVAL_MS), {
         isRevisionHidden: true,
       }),
     );
@@ -279,7 +266,7 @@ export class AuthView {
       deadline: startedAt + timeoutMs,
       done: (outcome) => {
         if (outcome.kind === "failed") return done(outcome.failure);
-        let received: { readonly access: AccessControl; readonly row: Uint8Array } & Pick<
+        let receivedAuthState: { readonly access: AccessControl; readonly row: Uint8Array } & Pick<
           AuthSnapshot,
           "header"
         >;
@@ -292,7 +279,7 @@ export class AuthView {
           this.clusterId = unsignedId(header?.clusterId ?? 0);
           if (quotaDigest != null) this.onQuotaDigest?.(toSafeCounter(quotaDigest, "quota_digest"));
           const cachedAccess = equalBytes(encodedState, this.#encodedState) ? this.#access : undefined;
-          received = {
+          receivedAuthState = {
             access: cachedAccess ?? new AccessControl(decodeAuth(encodedState)),
             row: encodedState,
             header: header ?? {},
@@ -304,11 +291,11 @@ export class AuthView {
         }
         // An auth state that is older than the cached state comes from a lagging member or from a restored
         // cluster. Only a linearizable read can tell which.
-        const isOlder = this.knows(authVersionOf(received.access.state) + 1);
-        if (!isOlder || (reader === "linearizable" && accessBeforeRead === this.#access))
-          this.#update(received.access, received.row);
+        const isOlderThanCache = this.knows(authVersionOf(receivedAuthState.access.state) + 1);
+        if (!isOlderThanCache || (reader === "linearizable" && accessBeforeRead === this.#access))
+          this.#update(receivedAuthState.access, receivedAuthState.row);
         else if (reader === "serializable") this.recent(() => undefined);
-        done({ access: this.#access!, header: received.header });
+        done({ access: this.#access!, header: receivedAuthState.header });
       },
     });
     this[reader].tell(call);

@@ -49,11 +49,7 @@ export class Authenticator {
     );
   }
 
-  /**
-   * Identifies the caller, using users and roles of the requested freshness. With the freshness "known" (the
-   * cached state) it completes synchronously, unless nothing is cached yet or the cached state rejects the
-   * credentials.
-   */
+  /** Identifies the caller, using users and roles of the requested freshness. With the freshness "known", it uses the cached state and normally completes synchronously. It still reads from a member if nothing is cached yet, or if the cached state rejects the credentials. */
   identify(
     context: CallContext,
     freshness: Freshness,
@@ -65,11 +61,11 @@ export class Authenticator {
     this.view[freshness]((result) => {
       if ("code" in result) return done(result);
       const { access } = result;
-      const caller = access.state.isEnabled ? this.#callerOf(access, context) : undefined;
-      if (typeof caller !== "string") done({ access, caller });
+      const callerOrErrorCode = access.state.isEnabled ? this.#callerOf(access, context) : undefined;
+      if (typeof callerOrErrorCode !== "string") done({ access, caller: callerOrErrorCode });
       // The cached users may be outdated, so check a rejected token again with a linearizable read.
       else if (freshness !== "current") this.identify(context, "current", done);
-      else done(definiteFailure(caller));
+      else done(definiteFailure(callerOrErrorCode));
     });
   }
 
@@ -79,24 +75,24 @@ export class Authenticator {
    */
   watchableRanges(context: CallContext): WatchableRanges {
     const { observer } = context;
-    const rights = new WatchRights((access) => {
-      const caller = this.#callerOf(access, context);
-      if (typeof caller !== "string") observer?.identified(caller.user);
-      return caller;
+    const watchPermissions = new WatchRights((access) => {
+      const callerOrErrorCode = this.#callerOf(access, context);
+      if (typeof callerOrErrorCode !== "string") observer?.identified(callerOrErrorCode.user);
+      return callerOrErrorCode;
     });
     return {
       knowsAuthVersion: (version) => this.view.knows(version),
       whenCurrent: (version, done) => this.view.whenCurrent(version, done),
-      user: () => this.view.access && rights.currentUser(this.view.access),
+      user: () => this.view.access && watchPermissions.currentUser(this.view.access),
       checkNewWatch: (range) => {
         const refusalCode =
-          this.view.access === undefined ? "no-leader" : rights.checkNewWatch(this.view.access, [range]);
+          this.view.access === undefined ? "no-leader" : watchPermissions.checkNewWatch(this.view.access, [range]);
         observer?.watchChecked(range, refusalCode);
         return refusalCode;
       },
       checkOpenWatch: (range) => {
         const refusalCode =
-          this.view.access === undefined ? "no-leader" : rights.checkOpenWatch(this.view.access, [range]);
+          this.view.access === undefined ? "no-leader" : watchPermissions.checkOpenWatch(this.view.access, [range]);
         if (refusalCode !== undefined) observer?.watchChecked(range, refusalCode);
         return refusalCode;
       },

@@ -37,6 +37,7 @@ export function guardedMethod(
 }
 
 interface GuardedRequest {
+  /** Authenticates the sender of the request. */
   readonly login: Authenticator;
   readonly request: Uint8Array;
   readonly context: CallContext;
@@ -108,8 +109,7 @@ class GuardedCall implements Abandonable {
       refusal = definiteFailure("malformed", error.message);
     }
     if (refusal !== undefined) {
-      // The member whose applied state was used may not have applied a recent grant yet. So check again with
-      // a fresher state.
+      // This refusal is based on one member's applied state, which may still lack a permission that was just granted. So check again with a fresher state.
       if (this.#freshness === "applied") return this.#authenticate("recent");
       // A call that must work without a leader has already tried a linearizable read. Its refusal is final,
       // because another read would block while there is no quorum.
@@ -159,7 +159,7 @@ export function guardedStream(
  */
 class GuardedStream implements StreamCall {
   #innerStream: StreamCall | undefined;
-  #bufferedTasks: ((stream: StreamCall) => void)[] = [];
+  #bufferedStreamEvents: ((stream: StreamCall) => void)[] = [];
   #isEnded = false;
 
   constructor(
@@ -173,9 +173,9 @@ class GuardedStream implements StreamCall {
   start(): void {
     // Use at least the freshness "recent". Unlike a unary call, a stream can't be retried if a member turns
     // out to have newer users than this gateway.
-    const isCurrent = requiredFreshness(this.permission) === "current";
-    this.login.identify(this.context, isCurrent ? "current" : "recent", (result) =>
-      this.#startIfPermitted(result, isCurrent),
+    const usesLinearizableRead = requiredFreshness(this.permission) === "current";
+    this.login.identify(this.context, usesLinearizableRead ? "current" : "recent", (result) =>
+      this.#startIfPermitted(result, usesLinearizableRead),
     );
   }
 
@@ -198,18 +198,18 @@ class GuardedStream implements StreamCall {
 
   #forward(task: (stream: StreamCall) => void): void {
     if (this.#isEnded) return;
-    if (this.#innerStream === undefined) this.#bufferedTasks.push(task);
+    if (this.#innerStream === undefined) this.#bufferedStreamEvents.push(task);
     else task(this.#innerStream);
   }
 
-  #startIfPermitted(result: AuthenticatedCaller | RequestFailure, isCurrent: boolean): void {
+  #startIfPermitted(result: AuthenticatedCaller | RequestFailure, usedLinearizableRead: boolean): void {
     if (this.#isEnded) return;
     if ("code" in result) return this.#refuse(result);
     this.context.observer?.identified(result.caller?.user ?? "");
     this.context.trace?.identified(result.caller?.user ?? "");
     const refusal = checkPermission(this.permission, EMPTY_REQUEST, result);
     if (refusal !== undefined) {
-      if (isCurrent) return this.#refuse(definiteFailure(refusal.code));
+      if (usedLinearizableRead) return this.#refuse(definiteFailure(refusal.code));
       return this.login.identify(this.context, "current", (currentResult) =>
         this.#startIfPermitted(currentResult, true),
       );
@@ -220,12 +220,12 @@ class GuardedStream implements StreamCall {
 
   #startInnerStream(context: CallContext): void {
     this.#innerStream = this.method(context, this.sink);
-    for (const task of this.#bufferedTasks.splice(0)) task(this.#innerStream);
+    for (const task of this.#bufferedStreamEvents.splice(0)) task(this.#innerStream);
   }
 
   #refuse(failure: RequestFailure): void {
     this.#isEnded = true;
-    this.#bufferedTasks = [];
+    this.#bufferedStreamEvents = [];
     this.sink.end(failureFor(this.permission, failure));
   }
 }

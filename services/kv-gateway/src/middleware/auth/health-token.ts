@@ -1,13 +1,10 @@
 import { createHmac, timingSafeEqual } from "node:crypto";
 import type { AuthState, User } from "@quorate/auth";
 
-/**
- * The lifetime of a health token. Without a leader, nobody can confirm that a password is still valid. A
- * login can then request a health token, which is based on the last known users. That token only allows
- * reading the members' health, and lets root start a failover.
- */
+/** The lifetime of a health token. A health token is a restricted token for times without a leader, when nobody can confirm that a password is still valid. It is based on the last known users. It only allows reading the members' health, and lets root start a failover. */
 
-const TOKEN_TTL_MS = 3_600_000;
+const HEALTH_TOKEN_TTL_MS = 3_600_000;
+/** The form of a health token: `health.<user name in base64url>.<expiry time>.<signature>`. */
 const TOKEN_PATTERN = /^health\.([\w-]*)\.(\d{1,16})\.[\w-]{43}$/;
 
 /**
@@ -16,19 +13,19 @@ const TOKEN_PATTERN = /^health\.([\w-]*)\.(\d{1,16})\.[\w-]{43}$/;
  * @param now Wall-clock time in milliseconds, because another gateway may have to verify the token.
  */
 export function healthToken(state: AuthState, user: User, now: number): string {
-  return signToken(state, user, now + TOKEN_TTL_MS);
+  return signToken(state, user, now + HEALTH_TOKEN_TTL_MS);
 }
 
 /**
  * Verifies a health token and returns its user, or `undefined` if it is of another kind, forged or expired.
  */
 export function userOfHealthToken(state: AuthState, token: string, now: number): string | undefined {
-  const [, name = "", expiresAt] = TOKEN_PATTERN.exec(token) ?? [];
-  const user = state.users.get(Buffer.from(name, "base64url").toString());
+  const [, encodedUserName = "", expiresAt] = TOKEN_PATTERN.exec(token) ?? [];
+  const user = state.users.get(Buffer.from(encodedUserName, "base64url").toString());
   if (expiresAt === undefined || Number(expiresAt) < now || !user?.passwordHash) return undefined;
-  const actual = Buffer.from(token);
-  const expected = Buffer.from(signToken(state, user, Number(expiresAt)));
-  return actual.length === expected.length && timingSafeEqual(actual, expected) ? user.name : undefined;
+  const givenToken = Buffer.from(token);
+  const expectedToken = Buffer.from(signToken(state, user, Number(expiresAt)));
+  return givenToken.length === expectedToken.length && timingSafeEqual(givenToken, expectedToken) ? user.name : undefined;
 }
 
 /**

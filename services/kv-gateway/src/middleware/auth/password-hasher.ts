@@ -7,6 +7,7 @@ export interface PasswordTask {
   readonly password: string;
   /** The hash to compare the password with. If absent, the task computes a new hash of the password. */
   readonly hash?: string;
+  /** The bcrypt cost factor for a new hash. */
   readonly cost: number;
 }
 
@@ -37,6 +38,7 @@ export interface PasswordComparison {
   readonly client: string;
   readonly password: string;
   readonly hash: string;
+  /** The size of the request that contains the password. A large request takes more queue slots. */
   readonly requestBytes: number;
   /**
    * Called just before the comparison starts. If it returns false, the comparison is dropped and its callback
@@ -166,9 +168,9 @@ const DUMMY_HASH = "N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy";
  * the same name always takes the same time.
  */
 export function dummyHashFor(name: string, users: Iterable<User>): string {
-  const prefixes = Array.from(users, ({ passwordHash }) =>
+  const hashPrefixes = Array.from(users, ({ passwordHash }) =>
     passwordHash.slice(0, HASH_PREFIX_CHARACTERS),
   ).filter(Boolean);
   const nameChecksum = Array.from(name).reduce((sum, character) => sum + character.codePointAt(0)!, 0);
-  return `${prefixes[nameChecksum % prefixes.length] ?? "$2b$10$"}${DUMMY_HASH}`;
+  return `${hashPrefixes[nameChecksum % hashPrefixes.length] ?? "$2b$10$"}${DUMMY_HASH}`;
 }

@@ -75,8 +75,8 @@ export function checkPermission(
     case "root-to-change":
       return decodeAlarmQuery(request).action === "get" ? access.checkUser(caller) : access.checkRoot(caller);
     case "own-user": {
-      const type = etcdserverpb.AuthUserGetRequest;
-      const { name, withHashedPassword } = decodeMessage("AuthUserGetRequest", type, request);
+      const requestDecoder = etcdserverpb.AuthUserGetRequest;
+      const { name, withHashedPassword } = decodeMessage("AuthUserGetRequest", requestDecoder, request);
       return caller !== undefined && caller.user !== "" && caller.user === name && !withHashedPassword
         ? access.checkUser(caller)
         : access.checkRoot(caller);

@@ -8,10 +8,7 @@ export interface ConnectionLimitsOptions {
   readonly connectionsMax: number;
   /** The maximum number of concurrent connections from one IP address. */
   readonly addressConnectionsMax: number;
-  /**
-   * True if these limits are for the metrics addresses. Monitoring connections are still accepted when too
-   * few file descriptors are left for clients.
-   */
+  /** True if these limits are for the metrics addresses. Such a connection is accepted even if the process has too few file descriptors left for a client's connection. */
   readonly isForMonitoring?: boolean;
 }
 
@@ -44,7 +41,7 @@ const CONCURRENT_REFUSALS_MAX = 100;
 export class ConnectionLimits {
   readonly #connectionsPerAddressMax: number;
   readonly #pendingConnectionsMax: number;
-  readonly #countByAddress = new Map<string, number>();
+  readonly #connectionCountByAddress = new Map<string, number>();
   /**
    * The connections that haven't sent enough bytes to detect their protocol, oldest first. Each maps to the
    * time at which its wait began.
@@ -78,10 +75,10 @@ export class ConnectionLimits {
   admit(socket: Socket): ConnectionAdmission {
     // A Unix socket has no address. All its clients are on this machine.
     const { remoteAddress: address = "" } = socket;
-    const addressCount = this.#countByAddress.get(address) ?? 0;
+    const connectionCountOfAddress = this.#connectionCountByAddress.get(address) ?? 0;
     const isFull = this.#servedCount >= this.options.connectionsMax && !this.#dropOldestPending();
     const isAddressFull =
-      address !== "" && addressCount >= this.#connectionsPerAddressMax && !this.#dropOldestPending(address);
+      address !== "" && connectionCountOfAddress >= this.#connectionsPerAddressMax && !this.#dropOldestPending(address);
     if (isFull || isAddressFull) {
       this.limitReached(isFull ? "connections" : "address-connections");
       return this.#refuse(socket);
@@ -91,12 +88,12 @@ export class ConnectionLimits {
       return this.#refuse(socket);
     }
     this.#servedCount += 1;
-    this.#countByAddress.set(address, addressCount + 1);
+    this.#connectionCountByAddress.set(address, connectionCountOfAddress + 1);
     socket.once("close", () => {
       this.#servedCount -= 1;
-      const remaining = this.#countByAddress.get(address)! - 1;
-      if (remaining === 0) this.#countByAddress.delete(address);
-      else this.#countByAddress.set(address, remaining);
+      const remainingConnectionCount = this.#connectionCountByAddress.get(address)! - 1;
+      if (remainingConnectionCount === 0) this.#connectionCountByAddress.delete(address);
+      else this.#connectionCountByAddress.set(address, remainingConnectionCount);
     });
     return "served";
   }
@@ -128,9 +125,9 @@ export class ConnectionLimits {
    * @returns False if no connection has been pending for long enough.
    */
   #dropOldestPending(address?: string): boolean {
-    for (const [socket, since] of this.#pendingConnections) {
+    for (const [socket, pendingSince] of this.#pendingConnections) {
       if (address !== undefined && socket.remoteAddress !== address) continue;
-      if (this.clock.now() - since < FIRST_BYTES_GRACE_MS) return false;
+      if (this.clock.now() - pendingSince < FIRST_BYTES_GRACE_MS) return false;
       this.#pendingConnections.delete(socket);
       this.limitReached("silent-connections");
       socket.destroy();
@@ -139,11 +136,7 @@ export class ConnectionLimits {
     return false;
   }
 
-  /**
-   * Reserves a file descriptor for a new connection, and evicts a pending connection if none is free. The
-   * evicted connection's descriptor is freed only a moment later, so the new connection borrows from the
-   * reserve for monitoring.
-   */
+  /** Reserves a file descriptor for a new connection. If none is free, it closes the oldest connection that hasn't sent its first bytes. That connection's descriptor is freed only a moment later, so the new connection borrows one of the descriptors that are kept for monitoring. */
   #reserveDescriptor(socket: Socket): boolean {
     if (FILE_DESCRIPTORS.admit(socket, this.options.isForMonitoring === true ? "monitoring" : "client"))
       return true;
@@ -163,12 +156,12 @@ export class ConnectionLimits {
  * The fraction of a process's file descriptors that client connections may use. The rest is for the store,
  * the broker and other members.
  */
-const CONNECTIONS_FRACTION = 0.75;
+const CLIENT_FILE_DESCRIPTOR_FRACTION = 0.75;
 
 /**
  * Returns the maximum number of client connections: the configured maximum, capped by the process's limit on
  * open files.
  */
 export function connectionsWithinOpenFiles(configuredMax: number): number {
-  return Math.min(configuredMax, Math.floor((openFilesMax() ?? Infinity) * CONNECTIONS_FRACTION));
+  return Math.min(configuredMax, Math.floor((openFilesMax() ?? Infinity) * CLIENT_FILE_DESCRIPTOR_FRACTION));
 }

@@ -18,8 +18,8 @@ export interface FirstChecks {
 const BUG_MESSAGE = "quorate: this request has met a bug of the server, whose log has the details";
 
 /** Returns the failure for a request of this type with too many entries. */
-export function tooManyEntries(type: string, entriesMax: number): RequestFailure {
-  return type === "etcdserverpb.TxnRequest"
+export function tooManyEntries(requestTypeName: string, entriesMax: number): RequestFailure {
+  return requestTypeName === "etcdserverpb.TxnRequest"
     ? definiteFailure("too-many-operations")
     : definiteFailure("message-too-large", `quorate: the lists of a request may have ${entriesMax} entries`);
 }
@@ -28,17 +28,17 @@ export function tooManyEntries(type: string, entriesMax: number): RequestFailure
  * Wraps a method with the checks that run before anything else. The wrapper limits the number of list entries
  * in a request, and turns an unexpected exception into a failure of that request.
  *
- * @param type The full name of the request's message.
+ * @param requestTypeName The full name of the request's message.
  */
 export function withFirstChecks(
   method: ApiMethod,
-  type: string,
+  requestTypeName: string,
   { entriesMax, onBug }: FirstChecks,
-  listFields: ListFields | undefined = REQUEST_LISTS[type],
+  listFields: ListFields | undefined = REQUEST_LISTS[requestTypeName],
 ): ApiMethod {
   return (request, context, done) => {
     if (listFields !== undefined && hasMoreEntries(request, listFields, entriesMax))
-      return void done({ kind: "failed", failure: tooManyEntries(type, entriesMax) });
+      return void done({ kind: "failed", failure: tooManyEntries(requestTypeName, entriesMax) });
     let hasResponded = false;
     const respondOnce: typeof done = (outcome) => {
       if (hasResponded) return;
@@ -58,9 +58,9 @@ export function withFirstChecks(
 }
 
 /** Wraps a stream method so that each of its requests passes the first checks. */
-export function streamWithFirstChecks(method: StreamMethod, type: string, checks: FirstChecks): StreamMethod {
+export function streamWithFirstChecks(method: StreamMethod, requestTypeName: string, checks: FirstChecks): StreamMethod {
   const { entriesMax, onBug } = checks;
-  const listFields = REQUEST_LISTS[type];
+  const listFields = REQUEST_LISTS[requestTypeName];
   return (context, sink) => {
     let call: StreamCall = ENDED_STREAM_CALL;
     const abort = (failure: RequestFailure): void => {
@@ -79,7 +79,7 @@ export function streamWithFirstChecks(method: StreamMethod, type: string, checks
     return {
       receive: (request) => {
         if (listFields !== undefined && hasMoreEntries(request, listFields, entriesMax))
-          abort(tooManyEntries(type, entriesMax));
+          abort(tooManyEntries(requestTypeName, entriesMax));
         else runCatchingBugs(() => call.receive(request));
       },
       endOfRequests: () => runCatchingBugs(() => call.endOfRequests()),

@@ -1,7 +1,7 @@
 import type { MetricRegistry } from "@quorate/telemetry";
 
 /** The limits that one client can reach, by their names in metrics. docs/reference/limits.md lists them. */
-const LIMITS = [
+const CLIENT_LIMIT_NAMES = [
   "connections",
   "address-connections",
   "silent-connections",
@@ -22,11 +22,11 @@ const LIMITS = [
   "waiting-passwords",
 ] as const;
 
-export type ClientLimit = (typeof LIMITS)[number];
+export type ClientLimit = (typeof CLIENT_LIMIT_NAMES)[number];
 
 /** Counts how often clients have reached each limit. */
 export class LimitCounters {
-  readonly #counts = new Map<ClientLimit, number>(LIMITS.map((limit) => [limit, 0]));
+  readonly #counts = new Map<ClientLimit, number>(CLIENT_LIMIT_NAMES.map((limit) => [limit, 0]));
 
   readonly reached = (limit: ClientLimit): void => {
     this.#counts.set(limit, this.#counts.get(limit)! + 1);

@@ -4,26 +4,26 @@ import { flowOfCall } from "../../call/flows";
 import { ENDED_STREAM_CALL, type StreamMethod } from "../../call/stream-method";
 
 /** The estimated memory of one open streaming call, including its HTTP/2 stream and the method's state. */
-const STREAM_BYTES = 5 * 1024;
+const OPEN_STREAM_MEMORY_BYTES = 5 * 1024;
 
 /**
  * Wraps a streaming method so that each open stream is charged to its client's memory. A new stream is
  * refused if no memory is left for it.
  */
-export function withinMemory(name: string, method: StreamMethod, memory: ClientMemory): StreamMethod {
+export function withinMemory(methodName: string, method: StreamMethod, memory: ClientMemory): StreamMethod {
   return (context, sink) => {
     // Each method is counted separately, so that a connection with many watchers can still renew its leases.
     const [client, connection] = flowOfCall(context);
-    const flow = [client, `${connection} ${name}`] as const;
-    const refusal = memory.findRefusal(flow, STREAM_BYTES);
+    const flow = [client, `${connection} ${methodName}`] as const;
+    const refusal = memory.findRefusal(flow, OPEN_STREAM_MEMORY_BYTES);
     if (refusal !== undefined) {
       sink.end(definiteFailure("too-many-streams", refusal));
       return ENDED_STREAM_CALL;
     }
-    memory.charge(flow, STREAM_BYTES);
+    memory.charge(flow, OPEN_STREAM_MEMORY_BYTES);
     let isOpen = true;
     const releaseMemory = (): void => {
-      if (isOpen) memory.charge(flow, -STREAM_BYTES);
+      if (isOpen) memory.charge(flow, -OPEN_STREAM_MEMORY_BYTES);
       isOpen = false;
     };
     const call = method(context, {

@@ -27,7 +27,7 @@ export interface QuotaGuardDependencies {
 export class QuotaGuard {
   readonly rates: RateQuotas;
   readonly watchers: WatcherQuotas;
-  /** Counts the quota changes that this gateway makes or is notified of. */
+  /** The number of quota changes that this gateway has made or been notified of. `QuotaSampler` notices a change by it. */
   changeCount = 0;
   /** The cached watcher limits by user; `undefined` after the quotas have changed. */
   #watcherLimits: Map<string, number> | undefined;
@@ -43,8 +43,8 @@ export class QuotaGuard {
       ...dependencies,
       publishUsage: (uses) => this.#broadcast({ rates: { sender: id, uses } }),
     });
-    const limits = (): Map<string, number> => (this.#watcherLimits ??= collectWatcherLimits(view));
-    this.watchers = new WatcherQuotas(id, { ...dependencies, countOpenWatchers, limits });
+    const getWatcherLimits = (): Map<string, number> => (this.#watcherLimits ??= collectWatcherLimits(view));
+    this.watchers = new WatcherQuotas(id, { ...dependencies, countOpenWatchers, limits: getWatcherLimits });
     view.onChange(() => {
       this.#watcherLimits = undefined;
       this.watchers.limitsChanged();
