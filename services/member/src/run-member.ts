@@ -10,37 +10,37 @@ import { ServiceManagerNotifier } from "./status/service-manager-notifier";
 
 /** Runs this process as a member. The process ends with the member. */
 export async function runMember(argv: readonly string[], env: Environment): Promise<void> {
-  const parse = (): ParsedMemberOptions => parseOptionsOrExit(() => parseMemberOptions(argv, env));
-  const parsed = parse();
-  const { logFormat = parsed.options.logger === "zap" ? "json" : undefined } = parsed.options;
+  const parseOptions = (): ParsedMemberOptions => parseOptionsOrExit(() => parseMemberOptions(argv, env));
+  const parsedArguments = parseOptions();
+  const { logFormat = parsedArguments.options.logger === "zap" ? "json" : undefined } = parsedArguments.options;
   const logger = startLog(
-    toLoggerOptions("quorate", { ...parsed.options, logFormat }),
-    parsed.options.dataDir,
+    toLoggerOptions("quorate", { ...parsedArguments.options, logFormat }),
+    parsedArguments.options.dataDir,
   );
-  enforceMemoryLimit(parsed.options.memoryLimit, logger);
+  enforceMemoryLimit(parsedArguments.options.memoryLimit, logger);
   try {
-    loadEngine(); // load now: compiling it may take long, and would delay a signal handler
+    loadEngine(); // load the storage engine now: compiling it may take long, and would delay a signal handler
   } catch (error) {
     refuseStart(error, logger);
   }
   reraiseStopSignalOnExit();
-  const stopEarly = (): never => process.exit(0);
-  process.once("SIGTERM", stopEarly).once("SIGINT", stopEarly);
-  const refuse = (error: unknown): never => refuseStart(error, logger);
-  const removeErrorHandler = onUnexpectedError(refuse);
+  const exitDuringStart = (): never => process.exit(0);
+  process.once("SIGTERM", exitDuringStart).once("SIGINT", exitDuringStart);
+  const exitWithStartError = (error: unknown): never => refuseStart(error, logger);
+  const removeErrorHandler = onUnexpectedError(exitWithStartError);
   try {
     const serviceManagerNotifier = await ServiceManagerNotifier.fromEnvironment(process.env, { logger });
-    const node = await new MemberProcess(parsed.options, {
+    const raftNode = await new MemberProcess(parsedArguments.options, {
       logger,
       notices: serviceManagerNotifier,
-      parse,
+      parse: parseOptions,
     }).start();
-    // The node handles signals and errors from now on.
-    process.off("SIGTERM", stopEarly).off("SIGINT", stopEarly);
+    // The raft-node handles signals and errors from now on.
+    process.off("SIGTERM", exitDuringStart).off("SIGINT", exitDuringStart);
     removeErrorHandler();
-    await node.run();
+    await raftNode.run();
   } catch (error) {
-    refuse(error);
+    exitWithStartError(error);
   }
 }
 

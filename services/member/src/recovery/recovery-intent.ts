@@ -1,9 +1,5 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
-/**
- * Carries out a recovery whose data can't be continued in place: a backup, data that were moved aside
- * (quarantined), or a log that has lost its last entries. The new data are restored into a staging directory
- * beside the current data, and then the two are swapped.
- */
+/** Carries out a recovery that can't use the member's files as they are. That is so if it recovers from a backup, from data that were moved aside (quarantined), or from a log that has lost its last entries. The new data are restored into a staging directory beside the current data. Then the new data take the place of the current data. */
 import { copyFileSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { hexId, messageOf, parseHexId, pause } from "@quorate/base";
@@ -38,20 +34,19 @@ import { lineageOfOldIntent } from "../migrations/staged-recovery";
 
 const STRING_LIST = z.array(z.string()).readonly();
 const RECOVERY_INTENT_SCHEMA = z.object({
+  /** The name of the new cluster's only member. */
   name: z.string(),
   peerUrls: STRING_LIST,
+  /** The name of the new cluster. */
   cluster: z.string(),
   /** The id of the new cluster's only member. This id and the following ids are in hexadecimal. */
   memberId: HEX_ID,
   clusterId: HEX_ID,
   /** The ids of the replaced clusters, whose members must join the new cluster. */
   formerIds: z.array(HEX_ID).readonly(),
-  /**
-   * Those replaced clusters whose nonce is known. The nonce (`mark`) tells two clusters with the same id
-   * apart.
-   */
+  /** The replaced clusters whose nonce is known. The nonce (`mark`) is a number that tells apart two clusters with the same id. */
   marked: z.array(z.object({ clusterId: HEX_ID, mark: z.int() })).optional(),
-  /** The peer URLs of the other members. */
+  /** The peer URLs of the replaced cluster's other members. */
   formerPeers: STRING_LIST.optional(),
   /** The revision at which the new cluster begins. All earlier revisions count as compacted. */
   revision: z.int(),
@@ -76,8 +71,9 @@ export type RestoreRecoveryIntent = Readonly<z.infer<typeof RECOVERY_INTENT_SCHE
 const RECOVERY_INTENT_FILE = "recovery.json";
 const LOCK_FILE = "recovery.lock";
 const STAGING_DIRECTORY = "recovery.new";
+/** Holds a temporary copy of the member's data while the new data are built from them. */
 const SCRATCH_DIRECTORY = "recovery.copy";
-const POLL_MS = 200;
+const RECOVERY_LOCK_RETRY_MS = 200;
 
 export function hasRestoreIntent(directory: string): boolean {
   return existsSync(join(directory, RECOVERY_INTENT_FILE));
@@ -108,6 +104,7 @@ export function removeRestoreIntent(directory: string): void {
  */
 interface RecoverySource extends Partial<Pick<Lineage, "mark" | "ancestors">> {
   readonly clusterId: bigint;
+  /** The last log entry and the revision of these data. The new cluster branches off from the old one there. */
   readonly fork: Fork;
   /**
    * The lineage (identity and ancestry) of the data's cluster. Only set for data that were moved aside
@@ -120,17 +117,16 @@ interface RecoverySource extends Partial<Pick<Lineage, "mark" | "ancestors">> {
 export async function stageRecovery(
   directory: string,
   recoveryIntent: RestoreRecoveryIntent,
-  state: Pick<RestoreMembersRequest, "backups" | "revision" | "expected" | "progress">,
+  restoreInput: Pick<RestoreMembersRequest, "backups" | "revision" | "expected" | "progress">,
   source: RecoverySource,
 ): Promise<void> {
   const { name, peerUrls, cluster, formerIds, formerPeers } = recoveryIntent;
   const memberId = parseHexId(recoveryIntent.memberId);
   const clusterId = parseHexId(recoveryIntent.clusterId);
   const stagingDirectory = join(directory, STAGING_DIRECTORY);
-  const record = dataDirectoryHandle(directory).read();
-  // If the leader gave this raft-node a new id when it replaced itself, that id overrides `--member-id`. The
-  // new record must keep that override.
-  const admittedId = admittedIdOf(record.membership) === memberId ? memberId : undefined;
+  const memberRecord = dataDirectoryHandle(directory).read();
+  // A raft-node that has replaced itself may have got a new member id from the leader. That id overrides `--member-id`, so the new member record must keep it.
+  const admittedId = admittedIdOf(memberRecord.membership) === memberId ? memberId : undefined;
   rmSync(stagingDirectory, { recursive: true, force: true });
   try {
     await restoreMembers({
@@ -140,15 +136,15 @@ export async function stageRecovery(
         members: [{ id: memberId, name, peerUrls }],
         source: hexId(clusterId),
         formerIds: formerIds.map((id) => parseHexId(id)),
-        bumpRevision: Math.max(1, recoveryIntent.revision - state.revision),
+        bumpRevision: Math.max(1, recoveryIntent.revision - restoreInput.revision),
       },
       targets: [{ memberId, directory: stagingDirectory }],
       record: {
-        lineage: recoveredLineage(record, recoveryIntent, source),
+        lineage: recoveredLineage(memberRecord, recoveryIntent, source),
         membership: { state: "active", admittedId },
         addresses: { formerPeers },
       },
-      ...state,
+      ...restoreInput,
     });
   } catch (error) {
     rmSync(stagingDirectory, { recursive: true, force: true });
@@ -164,8 +160,7 @@ function recoveredLineage(
 ): Lineage {
   const { clusterId, mark, ancestors = [], fork } = source;
   const ownLineage = record.identity && lineageOf(record, record.identity.clusterId);
-  // A backup that was stored without a lineage has no nonce (`mark`). If its cluster id matches this
-  // member's, it is taken to be from this member's cluster.
+  // A backup that was stored without a lineage has no nonce (`mark`), which tells apart clusters with the same id. So the cluster id alone decides whether such a backup is from this member's cluster.
   const isOwnCluster = clusterId === ownLineage?.clusterId && mark === undefined;
   const lineage =
     source.lineage ?? (isOwnCluster ? ownLineage : { clusterId, mark: mark ?? ANY_MARK, ancestors });
@@ -194,7 +189,7 @@ export async function finishRestoreIntent(directory: string, logger: Logger): Pr
   try {
     let outcome = await applyRestoreIntent(directory);
     while (outcome === "busy") {
-      await pause(POLL_MS);
+      await pause(RECOVERY_LOCK_RETRY_MS);
       outcome = await applyRestoreIntent(directory);
     }
     if (outcome === "running")
@@ -222,16 +217,16 @@ export async function applyRestoreIntent(directory: string): Promise<"done" | "b
   if (lock === undefined) return "busy";
   const recoveryIntent = readRestoreIntent(directory);
   if (recoveryIntent === undefined) return "done";
-  const handle = dataDirectoryHandle(directory);
-  const { nodeDir } = handle;
+  const dataDirectory = dataDirectoryHandle(directory);
+  const { nodeDir } = dataDirectory;
   if (await isLogInUse(nodeDir)) return "running";
   if (!recoveryIntent.isStaged) {
     await stageOwnData(directory, nodeDir, recoveryIntent);
     if (await isLogInUse(nodeDir)) return "running";
   }
-  if (handle.isSeparateNode) swapInStagedFiles(directory);
+  if (dataDirectory.isSeparateNode) swapInStagedFiles(directory);
   else if (existsSync(join(directory, STAGING_DIRECTORY)))
-    swapInStagedDirectory(handle, recoveryIntent.aside);
+    swapInStagedDirectory(dataDirectory, recoveryIntent.aside);
   const { name, cluster } = recoveryIntent;
   const memberId = parseHexId(recoveryIntent.memberId);
   const clusterId = parseHexId(recoveryIntent.clusterId);
@@ -245,7 +240,7 @@ export async function applyRestoreIntent(directory: string): Promise<"done" | "b
     origin: "founder",
   } as const;
   const stagedRecord = readRecord(nodeDir);
-  await handle.write({
+  await dataDirectory.write({
     ...stagedRecord,
     lineage: stagedRecord.lineage ?? lineageOfOldIntent(recoveryIntent),
     identity,
@@ -277,21 +272,18 @@ export async function stageRecoveryFrom(
   recoveryIntent: RestoreRecoveryIntent,
   lineage?: Lineage,
 ): Promise<void> {
-  await using copy = await openMemberCopy(nodeDir, join(directory, SCRATCH_DIRECTORY));
-  const backups = [{ kind: "full", chunks: copy.chunks() }] as const;
-  const fork = { ...copy.last, revision: copy.committed.revision };
+  await using memberDataCopy = await openMemberCopy(nodeDir, join(directory, SCRATCH_DIRECTORY));
+  const backups = [{ kind: "full", chunks: memberDataCopy.chunks() }] as const;
+  const forkPoint = { ...memberDataCopy.last, revision: memberDataCopy.committed.revision };
   await stageRecovery(
     directory,
     recoveryIntent,
-    { backups, revision: copy.position.revision },
-    { clusterId: copy.identity.clusterId, fork, lineage },
+    { backups, revision: memberDataCopy.position.revision },
+    { clusterId: memberDataCopy.identity.clusterId, fork: forkPoint, lineage },
   );
 }
 
-/**
- * Swaps in the staged data of a separate raft-node file by file. Its directory may be the root of a volume,
- * which no rename can replace.
- */
+/** Moves the staged data into the data directory, file by file. This is for a raft-node that runs as a separate service. Its data directory may be the root of a volume, which no rename can replace. */
 function swapInStagedFiles(directory: string): void {
   if (existsSync(join(directory, STAGING_DIRECTORY))) {
     quarantineData(directory);

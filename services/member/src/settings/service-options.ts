@@ -35,22 +35,23 @@ export interface MemberSettings {
   readonly dataDir: string;
   /** The raft-node's directory inside `dataDir`. */
   readonly nodeDir: string;
+  /** The URLs of the brokers to which the member's services connect. */
   readonly natsUrl: readonly string[];
   /** File with the secret for the broker; see BrokerSettings. */
   readonly brokerCredentials: string | undefined;
   /** All initial members, with the ids that etcd would give them. */
   readonly initialMembers: readonly InitialMemberIdentity[];
-  /** The peer URLs of other members that the options name. */
+  /** The peer URLs of other members, from `--initial-cluster` and `--join`. */
   readonly givenPeers: readonly string[];
 }
 
 export function memberSettingsOf(options: MemberOptions): MemberSettings {
   const { name, initialCluster } = options;
   const dataDir = memberDirectory(options);
-  const advertised = advertisedPeerUrls(options);
+  const ownPeerUrls = advertisedPeerUrls(options);
   const initialMembers = withInitialMemberIds(
     initialCluster === undefined
-      ? [{ name, peerUrls: advertised.toSorted() }]
+      ? [{ name, peerUrls: ownPeerUrls.toSorted() }]
       : parseInitialCluster(initialCluster),
     options.initialClusterToken,
   );
@@ -65,7 +66,7 @@ export function memberSettingsOf(options: MemberOptions): MemberSettings {
       ...initialMembers
         .filter((initialMember) => initialMember.name !== name)
         .flatMap(({ peerUrls }) => peerUrls),
-      ...(options.join ?? []).filter((url) => !advertised.includes(url)),
+      ...(options.join ?? []).filter((url) => !ownPeerUrls.includes(url)),
     ],
   };
 }
@@ -154,11 +155,11 @@ function commonOptions(
 export function directHosts(options: MemberOptions): DirectHosts | undefined {
   // With external brokers, nothing listens at the peer URLs.
   if (options.natsUrl !== undefined) return undefined;
-  const [listen] = hostsOf(options.listenPeerUrls);
-  const advertised = hostsOf(advertisedPeerUrls(options));
-  if (listen === undefined || advertised.length === 0) return undefined;
+  const [listenHost] = hostsOf(options.listenPeerUrls);
+  const advertisedHosts = hostsOf(advertisedPeerUrls(options));
+  if (listenHost === undefined || advertisedHosts.length === 0) return undefined;
   const isEncrypted = options.listenPeerUrls.some(isEncryptedUrl) || encryptsPlainUrls(options);
-  return { listen, advertised, isEncrypted };
+  return { listen: listenHost, advertised: advertisedHosts, isEncrypted };
 }
 
 function hostsOf(urls: readonly string[]): string[] {

@@ -5,6 +5,7 @@ import type { Logger } from "@quorate/telemetry";
 export type Notify = (message: string) => void;
 
 const AF_UNIX = 1;
+/** Linux's `SOCK_DGRAM | SOCK_CLOEXEC`: a datagram socket that child processes don't inherit. */
 const SOCK_DGRAM_CLOEXEC = 0o2000002;
 
 /**
@@ -15,22 +16,22 @@ const SOCK_DGRAM_CLOEXEC = 0o2000002;
  * them. Node has no unix datagram sockets, so this calls the C library.
  */
 export async function notifySocket(
-  path: string | undefined,
+  socketPath: string | undefined,
   { logger }: { readonly logger: Pick<Logger, "warn"> },
 ): Promise<Notify> {
-  if (!path) return () => undefined;
+  if (!socketPath) return () => undefined;
   const logFailure = (error: unknown): void =>
     logger.warn("can't tell the service manager about this process", {
-      path,
+      path: socketPath,
       reason: messageOf(error),
     });
   try {
     const { errno, load } = await import("koffi");
     const libc = load(null);
-    const socket = libc.func("int socket(int, int, int)");
+    const createSocket = libc.func("int socket(int, int, int)");
     const sendTo = libc.func("int64_t sendto(int, const void *, size_t, int, const void *, uint32_t)");
-    const descriptor = socket(AF_UNIX, SOCK_DGRAM_CLOEXEC, 0) as number;
-    const address = socketAddress(path);
+    const descriptor = createSocket(AF_UNIX, SOCK_DGRAM_CLOEXEC, 0) as number;
+    const address = socketAddress(socketPath);
     return (message) => {
       const bytes = Buffer.from(message);
       if (sendTo(descriptor, bytes, bytes.length, 0, address, address.length) < 0)

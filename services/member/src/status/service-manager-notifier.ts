@@ -3,12 +3,12 @@ import { runHealthChecks, type HealthCheck } from "@quorate/http-server";
 import type { Logger } from "@quorate/telemetry";
 import { notifySocket, type Notify } from "./notify-socket";
 
-const READY_CHECK_MS = 100;
+const READY_CHECK_INTERVAL_MS = 100;
 
 /** Tells the service manager when this member is ready, that it still works, and when it stops. */
 export class ServiceManagerNotifier {
   #isStopping = false;
-  #isAlive = true;
+  #passedLastLivenessCheck = true;
   #isLivenessCheckRunning = false;
 
   constructor(
@@ -25,9 +25,9 @@ export class ServiceManagerNotifier {
     env: NodeJS.ProcessEnv,
     { logger }: { readonly logger: Pick<Logger, "warn"> },
   ): Promise<ServiceManagerNotifier> {
-    const { NOTIFY_SOCKET: path, WATCHDOG_USEC: usec = "0", WATCHDOG_PID: pid = String(process.pid) } = env;
+    const { NOTIFY_SOCKET: path, WATCHDOG_USEC: watchdogMicroseconds = "0", WATCHDOG_PID: watchedPid = String(process.pid) } = env;
     for (const name of ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"]) delete env[name];
-    const watchdogMs = Number(pid) === process.pid ? Number(usec) / 1000 : 0;
+    const watchdogMs = Number(watchedPid) === process.pid ? Number(watchdogMicroseconds) / 1000 : 0;
     return new ServiceManagerNotifier(await notifySocket(path, { logger }), watchdogMs);
   }
 
@@ -42,15 +42,16 @@ export class ServiceManagerNotifier {
     livenessChecks: readonly HealthCheck[] = [],
   ): Promise<void> {
     while (!this.#isStopping) {
-      const faults = await new Promise<readonly (string | undefined)[]>((done) =>
+      const failureReasons = await new Promise<readonly (string | undefined)[]>((done) =>
         runHealthChecks(checks, done),
       );
       if (this.#isStopping) return;
-      if (faults.every((fault) => fault === undefined)) return this.#reportReady(livenessChecks);
-      await pause(READY_CHECK_MS);
+      if (failureReasons.every((fault) => fault === undefined)) return this.#reportReady(livenessChecks);
+      await pause(READY_CHECK_INTERVAL_MS);
     }
   }
 
+  /** Tells the service manager that the member is shutting down. */
   stopping(): void {
     this.#isStopping = true;
     this.notify("STOPPING=1");
@@ -71,11 +72,11 @@ export class ServiceManagerNotifier {
     // the ping depends on their last result.
     if (!this.#isLivenessCheckRunning && !this.#isStopping) {
       this.#isLivenessCheckRunning = true;
-      runHealthChecks(livenessChecks, (faults) => {
+      runHealthChecks(livenessChecks, (failureReasons) => {
         this.#isLivenessCheckRunning = false;
-        this.#isAlive = faults.every((fault) => fault === undefined);
+        this.#passedLastLivenessCheck = failureReasons.every((fault) => fault === undefined);
       });
     }
-    if (this.#isAlive) this.notify("WATCHDOG=1");
+    if (this.#passedLastLivenessCheck) this.notify("WATCHDOG=1");
   }
 }

@@ -3,7 +3,7 @@ import { synchronousCheck, ProbeServer } from "@quorate/http-server";
 /**
  * Responds to health probes while a starting member converts or restores data, which may take longer than a
  * supervisor waits. `/livez` passes, and `/readyz` fails with a description of the current work. Once the
- * gateway starts, it listens on these addresses instead.
+ * gateway starts, it listens on the probes' addresses instead.
  */
 export class StartProbes {
   #server: Promise<ProbeServer | undefined> | undefined;

@@ -6,17 +6,19 @@ import type { Acceptor, BallotRequest, TakeoverReport } from "./ballot";
 // The JSON schemas for the Paxos ballot in which the members of an etcd cluster choose whose log to continue.
 // They are used for messages and for each member's takeover file. `jsonWithIds` writes this JSON.
 
-const BALLOT = z.object({ round: z.int().nonnegative(), proposer: ID });
-const SOURCE_CHOICE = z.object({ source: ID, directories: TEXTS_BY_ID, cluster: z.string().optional() });
+const BALLOT_SCHEMA = z.object({ round: z.int().nonnegative(), proposer: ID });
+const SOURCE_CHOICE_SCHEMA = z.object({ source: ID, directories: TEXTS_BY_ID, cluster: z.string().optional() });
 
+/** The JSON schema of a member's Paxos acceptor state. */
 export const ACCEPTOR = z
   .object({
-    promised: BALLOT,
-    accepted: z.object({ ballot: BALLOT, choice: SOURCE_CHOICE }).optional(),
-    chosen: SOURCE_CHOICE.optional(),
+    promised: BALLOT_SCHEMA,
+    accepted: z.object({ ballot: BALLOT_SCHEMA, choice: SOURCE_CHOICE_SCHEMA }).optional(),
+    chosen: SOURCE_CHOICE_SCHEMA.optional(),
   })
   .transform(({ promised, accepted, chosen }): Acceptor => ({ promised, accepted, chosen }));
 
+/** The JSON schema of the report that a member gives about its etcd log and its Paxos state. */
 export const REPORT = z
   .object({
     member: ID,
@@ -33,11 +35,11 @@ export const REPORT = z
     last: { term, index },
   }));
 
-const BALLOT_REQUEST = z.object({
+const BALLOT_REQUEST_SCHEMA = z.object({
   takeover: z.discriminatedUnion("kind", [
     z.object({ cluster: ID, kind: z.literal("report") }),
-    z.object({ cluster: ID, kind: z.literal("prepare"), ballot: BALLOT }),
-    z.object({ cluster: ID, kind: z.literal("accept"), ballot: BALLOT, choice: SOURCE_CHOICE }),
+    z.object({ cluster: ID, kind: z.literal("prepare"), ballot: BALLOT_SCHEMA }),
+    z.object({ cluster: ID, kind: z.literal("accept"), ballot: BALLOT_SCHEMA, choice: SOURCE_CHOICE_SCHEMA }),
   ]),
 });
 
@@ -53,10 +55,7 @@ export function reportFields({
   return { member: memberId, directoryId, ...last, voters, acceptor, restoredRevision };
 }
 
-/**
- * Encodes a Paxos request of the takeover ballot. The first two fields are the same as in an initial member's
- * bootstrap request, so that a member that isn't taking over from etcd can still read them.
- */
+/** Encodes a Paxos request of the ballot that chooses whose etcd log to continue. The initial members of a new cluster send bootstrap requests, which also have the fields `asker` and `hasBegun`. So a member that isn't taking over from etcd can still read these two fields. */
 export function encodeBallotRequest(
   requester: bigint,
   clusterId: bigint,
@@ -73,7 +72,7 @@ export function encodeBallotRequest(
  */
 export function decodeBallotRequest(payload: Uint8Array, clusterId: bigint): BallotRequest | undefined {
   try {
-    const { cluster, ...request } = BALLOT_REQUEST.parse(JSON.parse(decodeUtf8(payload))).takeover;
+    const { cluster, ...request } = BALLOT_REQUEST_SCHEMA.parse(JSON.parse(decodeUtf8(payload))).takeover;
     return cluster === clusterId ? request : undefined;
   } catch {
     return undefined; // any client may publish on this subject, so garbage is expected

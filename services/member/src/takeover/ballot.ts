@@ -60,6 +60,7 @@ export interface Acceptor {
 /** What a member that is taking over etcd's data reports about itself to the other members. */
 export interface TakeoverReport {
   readonly memberId: bigint;
+  /** The id of the member's data directory. It changes if the member loses its data. */
   readonly directoryId: string;
   /** The last entry of the member's etcd log. */
   readonly last: EtcdEntryId;
@@ -104,7 +105,7 @@ export function handleBallotRequest(
   const { ballot } = request;
   const ballotOrder = compareBallots(ballot, acceptor.promised);
   if (request.kind === "prepare") {
-    // A repeated request gets the same response.
+    // A ballot that equals the promised one is accepted again, so that a repeated request gets the same response.
     if (ballotOrder < 0) return { acceptor, agrees: false };
     return { acceptor: ballotOrder === 0 ? acceptor : { ...acceptor, promised: ballot }, agrees: true };
   }
@@ -114,12 +115,9 @@ export function handleBallotRequest(
 }
 
 /**
- * Returns the voters whose responses are still needed for a majority, or an empty list if a majority has
- * responded. A majority is needed in each voter set of the newest log, because the last membership change may
- * be uncommitted.
+ * Returns the voters whose responses are still needed for a majority, or an empty list if a majority has responded. A majority is needed in each voter set of the newest log, because the last membership change may be uncommitted.
  *
- * @param newestReport The report whose voter sets count. For the accept phase, the caller passes the newest
- *   report among the promises, so that both phases use the same voter sets.
+ * @param newestReport The report of the member with the newest log. For Paxos's accept phase, the caller passes the one from the prepare phase, so that both phases use the same voter sets.
  */
 export function missingVoters(
   reports: readonly TakeoverReport[],

@@ -39,15 +39,13 @@ import { needsRevisionBump } from "./restored-directory";
 const INITIAL_CLUSTER_VERSION = 5;
 
 export interface ConversionOptions extends LoggedCommandsOptions {
+  /** The data of the stopped etcd. */
   readonly directory: EtcdDirectory;
   /** The subdirectory that Quorate creates inside etcd's data directory. */
   readonly dataDir: string;
   /** The raft-node's directory, inside `dataDir`. */
   readonly nodeDir: string;
-  /**
-   * If etcd's data come from a restore, keeps their revision instead of bumping it. The setting counts only
-   * on the member whose log the new cluster continues.
-   */
+  /** If true, data that come from a restored etcd snapshot keep their revision. Otherwise the revision is bumped. The setting counts only on the member whose log the new cluster continues. */
   readonly keepRevisions?: boolean | undefined;
 }
 
@@ -60,13 +58,14 @@ export interface ConvertedState extends Pick<SourceState, "hash" | "rows"> {
   readonly membership: Membership;
 }
 
+/** The files of the Raft log in the raft-node's directory. */
 const RAFT_LOG_FILES = ["raft", "anchor"];
 const ENTRIES_PER_BATCH = 200;
 /**
  * How long to wait for the lock on the data that `quorate takeover prepare` has converted in advance. If that
  * command still runs, it exits after its current step once it sees that a member has started.
  */
-const LOCK_WAIT_MS = 10_000;
+const PREPARED_DATA_LOCK_WAIT_MS = 10_000;
 const LOCK_RETRY_MS = 10;
 const PROGRESS_LOG_INTERVAL_MS = 5000;
 
@@ -81,12 +80,13 @@ const PROGRESS_LOG_INTERVAL_MS = 5000;
 export class Conversion implements AsyncDisposable {
   /** The path of etcd's data directory. */
   readonly #etcdDirectory: string;
-  readonly #databaseCopyDone: Promise<void>;
+  readonly #databaseCopyFinished: Promise<void>;
+  /** The RocksDB database into which etcd's data are being copied, while it is open. */
   #openedCopy: OpenCopy | undefined;
   #preparedDataLock: Disposable | undefined;
   #usesPreparedData = false;
   #isDisposed = false;
-  #isDone = false;
+  #isConversionFinished = false;
   #nextProgressLogAt = performance.now() + PROGRESS_LOG_INTERVAL_MS;
 
   constructor(
@@ -97,8 +97,8 @@ export class Conversion implements AsyncDisposable {
     // An earlier start may have been interrupted. Its Raft log is deleted, because nothing has used that log.
     // Its partly converted state is kept, because the conversion may be able to resume from it.
     this.#removeNodeFiles(RAFT_LOG_FILES);
-    this.#databaseCopyDone = this.#copyDatabase();
-    this.#databaseCopyDone.catch(() => undefined); // the error is rethrown to whoever awaits the copy
+    this.#databaseCopyFinished = this.#copyDatabase();
+    this.#databaseCopyFinished.catch(() => undefined); // the error is rethrown to whoever awaits the copy
   }
 
   /**
@@ -106,7 +106,7 @@ export class Conversion implements AsyncDisposable {
    * has.
    */
   async awaitCopiedIndex(): Promise<number> {
-    await this.#databaseCopyDone;
+    await this.#databaseCopyFinished;
     return this.options.directory.withStore(({ consistentIndex }) => consistentIndex);
   }
 
@@ -151,19 +151,15 @@ export class Conversion implements AsyncDisposable {
     this.#removePreparedData();
   }
 
-  /**
-   * Stops the conversion. Data that `quorate takeover prepare` converted in advance are kept for the next
-   * start, unless the conversion has finished with them.
-   */
+  /** Stops the conversion. Data that `quorate takeover prepare` converted in advance are kept for the next start. A conversion that has finished has already used them up. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#isDisposed) return;
     this.#isDisposed = true;
-    await this.#databaseCopyDone.catch(() => undefined);
-    await this.#close().catch(() => undefined);
+    await this.#databaseCopyFinished.catch(() => undefined);
+    await this.#closeCopy().catch(() => undefined);
     this.#preparedDataLock?.[Symbol.dispose]();
-    if (this.#isDone) return;
-    // The unfinished state is deleted, because etcd needs the disk space if the operator rolls back. An empty
-    // `state` directory is left, which keeps a raft-node from bootstrapping a new cluster here.
+    if (this.#isConversionFinished) return;
+    // The unfinished state is deleted, because etcd needs the disk space if the operator goes back to etcd. An empty `state` directory is left, which keeps a raft-node from bootstrapping a new cluster here.
     this.#removeNodeFiles();
     mkdirSync(join(this.options.nodeDir, "state"));
   }
@@ -177,11 +173,11 @@ export class Conversion implements AsyncDisposable {
       logger.info("converting all data of etcd, because none were prepared");
       return this.#catchUp(this.options.nodeDir, undefined);
     }
-    if (!(await this.#takeLock())) return this.#copyFromScratch("another process holds them");
-    const verdict = checkPreparedData(this.#etcdDirectory, directory);
-    if (verdict.kind !== "usable")
-      return this.#copyFromScratch(verdict.kind === "unusable" ? verdict.why : INCOMPLETE_REASON);
-    const { bookmark: walResumePoint, progress } = verdict.record;
+    if (!(await this.#lockPreparedData())) return this.#copyFromScratch("another process holds them");
+    const preparedDataVerdict = checkPreparedData(this.#etcdDirectory, directory);
+    if (preparedDataVerdict.kind !== "usable")
+      return this.#copyFromScratch(preparedDataVerdict.kind === "unusable" ? preparedDataVerdict.why : INCOMPLETE_REASON);
+    const { bookmark: walResumePoint, progress } = preparedDataVerdict.record;
     logger.info("going on from the prepared data", { revision: progress.revision });
     try {
       this.#usesPreparedData = true;
@@ -204,8 +200,7 @@ export class Conversion implements AsyncDisposable {
     if (!existsSync(stateDirectory) || listDataDirectory(stateDirectory).length === 0) return false;
     try {
       const { copy } = await this.#openCopy(nodeDir, undefined);
-      // The copy stores its progress only until log entries are applied to it. So a state without stored
-      // progress may contain entries that etcd never committed, and can't be reused.
+      // The copy records its progress while it has only the data of etcd's database. Applying log entries removes that record. So a copy without the record may contain entries that etcd never committed, and can't be reused.
       if (copy.loader.progress !== undefined) {
         logger.info("going on from the data that an earlier start has converted", {
           revision: copy.progress.revision,
@@ -217,13 +212,13 @@ export class Conversion implements AsyncDisposable {
       if (this.#isDisposed) throw error;
       logger.warn(`the data that an earlier start has converted are not used: ${whyUnusable(error)}`);
     }
-    await this.#close().catch(() => undefined);
+    await this.#closeCopy().catch(() => undefined);
     return false;
   }
 
   async #copyFromScratch(why: string): Promise<void> {
     this.dependencies.logger.warn(`the prepared data are not used: ${why}. Converting all data of etcd anew`);
-    await this.#close().catch(() => undefined);
+    await this.#closeCopy().catch(() => undefined);
     this.#usesPreparedData = false;
     if (this.#preparedDataLock !== undefined) this.#removePreparedData();
     await this.#catchUp(this.options.nodeDir, undefined);
@@ -259,9 +254,9 @@ export class Conversion implements AsyncDisposable {
     if (this.#isDisposed) throw new Error("the conversion is needed no more");
   }
 
-  async #takeLock(): Promise<boolean> {
+  async #lockPreparedData(): Promise<boolean> {
     for (
-      const deadline = performance.now() + LOCK_WAIT_MS;
+      const deadline = performance.now() + PREPARED_DATA_LOCK_WAIT_MS;
       performance.now() < deadline;
       await pause(LOCK_RETRY_MS)
     ) {
@@ -285,7 +280,7 @@ export class Conversion implements AsyncDisposable {
     entries: () => Iterable<EntryWithRequest>,
     finalizeState: (state: LoadedState, hash: number) => SourceState["rows"] | undefined,
   ): Promise<ConvertedState | undefined> {
-    await this.#databaseCopyDone;
+    await this.#databaseCopyFinished;
     try {
       const { copy, directory } = this.#openedCopy!;
       // From here on, the copy gets entries that etcd may never commit. So the record file of `quorate
@@ -297,7 +292,7 @@ export class Conversion implements AsyncDisposable {
       const rows = finalizeState(state, hash);
       if (rows === undefined) return undefined;
       const { position, membership } = state;
-      await this.#close();
+      await this.#closeCopy();
       this.#moveIntoNodeDir(directory);
       return { position, membership, hash, rows };
     } catch (error) {
@@ -334,10 +329,10 @@ export class Conversion implements AsyncDisposable {
       for (const changedDirectory of [directory, nodeDir]) syncDirectory(changedDirectory);
     }
     this.#removePreparedData();
-    this.#isDone = true;
+    this.#isConversionFinished = true;
   }
 
-  async #close(): Promise<void> {
+  async #closeCopy(): Promise<void> {
     const openedCopy = this.#openedCopy;
     this.#openedCopy = undefined;
     await openedCopy?.[Symbol.asyncDispose]();

@@ -41,6 +41,7 @@ export function etcdPaths(dataDir: string, walDir?: string): EtcdPaths {
  * writes to the directories.
  */
 export class EtcdDirectory {
+  /** etcd's write-ahead log. */
   readonly log: EtcdLog;
   /** The last entry of etcd's log, or the entry that its database has applied if that is newer. */
   readonly last: EtcdEntryId;
@@ -51,7 +52,7 @@ export class EtcdDirectory {
    * change that may be uncommitted.
    */
   readonly voters: readonly (readonly bigint[])[];
-  /** The entries whose effects the database lacks. */
+  /** The log entries that etcd had not yet applied to its database. */
   readonly unappliedEntries: readonly LoggedEntry[];
   readonly databasePath: string;
   /** The index of the newest snapshot file; 0 if there is none. */
@@ -90,15 +91,15 @@ export class EtcdDirectory {
     const entries = this.log.outline(this.snapshotIndex);
 
     const { last = { term: 0, index: 0 } } = this.log;
-    const lastLogged = last.index > this.snapshotIndex ? last : (snapshot?.at ?? last);
+    const lastInLogOrSnapshot = last.index > this.snapshotIndex ? last : (snapshot?.at ?? last);
     const { consistentIndex, term } = withStore(this.databasePath, (store) => ({
       consistentIndex: store.consistentIndex,
-      term: store.term ?? lastLogged.term,
+      term: store.term ?? lastInLogOrSnapshot.term,
     }));
     this.last =
-      consistentIndex > lastLogged.index
-        ? { term: Math.max(term, lastLogged.term), index: consistentIndex }
-        : { term: lastLogged.term, index: lastLogged.index };
+      consistentIndex > lastInLogOrSnapshot.index
+        ? { term: Math.max(term, lastInLogOrSnapshot.term), index: consistentIndex }
+        : { term: lastInLogOrSnapshot.term, index: lastInLogOrSnapshot.index };
     this.unappliedEntries = this.log.entriesAfter(consistentIndex);
 
     this.members = new EtcdMembers();
@@ -159,9 +160,9 @@ export class EtcdDirectory {
   logAfter(index: number, filesMax: number): EtcdLog | undefined {
     if (this.log.covers(index, this.last.index)) return this.log;
     const names = listWalFileNames(this.paths);
-    const firstFileIndex = names.findLastIndex((name) => Number.parseInt(name.slice(17), 16) <= index + 1);
-    if (firstFileIndex < 0 || names.length - firstFileIndex > filesMax) return undefined;
-    const log = openLog(this.paths, names.slice(firstFileIndex));
+    const firstNeededFileIndex = names.findLastIndex((name) => Number.parseInt(name.slice(17), 16) <= index + 1);
+    if (firstNeededFileIndex < 0 || names.length - firstNeededFileIndex > filesMax) return undefined;
+    const log = openLog(this.paths, names.slice(firstNeededFileIndex));
     return log.covers(index, this.last.index) ? log : undefined;
   }
 
@@ -170,17 +171,14 @@ export class EtcdDirectory {
   }
 }
 
-/**
- * Returns the last WAL file that has entries, as a log. Only that file is read, because this function runs at
- * every start.
- */
+/** Returns the last WAL file that has entries, as a log. The earlier files are not read, because this function runs at every start and must be fast. */
 export function lastLogFile(paths: Pick<EtcdPaths, "log">): EtcdLog | undefined {
   for (const name of listWalFileNames(paths).reverse()) {
     try {
       const file = openLog(paths, [name]);
       if (file.last !== undefined) return file;
     } catch (error) {
-      // etcd can't run with a corrupt log, and Quorate doesn't need it any more.
+      // A corrupt log is treated as no log: etcd can't run with it, and Quorate doesn't need it any more.
       if (error instanceof CorruptLogError) return undefined;
       throw error;
     }
@@ -190,7 +188,7 @@ export function lastLogFile(paths: Pick<EtcdPaths, "log">): EtcdLog | undefined 
 
 /** Returns the names of the WAL files, in order. */
 function listWalFileNames({ log }: Pick<EtcdPaths, "log">): string[] {
-  return namesIn(log).filter(isLogFileName).sort();
+  return listFileNames(log).filter(isLogFileName).sort();
 }
 
 function openLog({ log }: Pick<EtcdPaths, "log">, names: readonly string[], bookmark?: LogBookmark): EtcdLog {
@@ -206,7 +204,7 @@ function openLog({ log }: Pick<EtcdPaths, "log">, names: readonly string[], book
  * as in etcd. The log must then reach back to an earlier snapshot, or else entries are missing.
  */
 function newestSnapshot(directory: string, log: EtcdLog): EtcdSnapshotFile | undefined {
-  for (const name of namesIn(directory)
+  for (const name of listFileNames(directory)
     .filter((file) => SNAPSHOT_NAME.test(file))
     .sort()
     .reverse()) {
@@ -239,6 +237,6 @@ function withStore<T>(path: string, use: (store: EtcdStore) => T): T {
   return database.read(use);
 }
 
-function namesIn(directory: string): string[] {
+function listFileNames(directory: string): string[] {
   return existsSync(directory) ? readdirSync(directory) : [];
 }

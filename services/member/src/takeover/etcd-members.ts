@@ -27,15 +27,17 @@ interface MemberAttributesJson {
   readonly peerURLs?: readonly string[] | null;
   readonly clientURLs?: readonly string[] | null;
   readonly isLearner?: boolean;
+  /** True if the membership change promotes a learner, instead of adding a new member. */
   readonly isPromote?: boolean;
 }
 
+/** Matches the v2 key under which a member publishes its name and client URLs. Captures the member id. */
 const MEMBER_ATTRIBUTES_PATH = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 /**
  * The key under which etcd's database stores the Raft configuration. The value is JSON, but its ids are too
  * large for `JSON.parse`, so a regular expression extracts the learners.
  */
-const CONFIGURATION_KEY = "confState";
+const RAFT_CONFIGURATION_KEY = "confState";
 const LEARNER_IDS_PATTERN = /"learners":\[([\d,]+)\]/;
 
 /**
@@ -71,19 +73,19 @@ export class EtcdMembers {
 
   loadSnapshot({ store, learners }: Pick<EtcdSnapshotFile, "store" | "learners">): void {
     if (store.length === 0) return;
-    const { Root: root, CurrentIndex: index = 0 } = JSON.parse(decodeUtf8(store)) as {
+    const { Root: root, CurrentIndex: v2StoreIndex = 0 } = JSON.parse(decodeUtf8(store)) as {
       readonly Root: StoredNode;
       readonly CurrentIndex?: number;
     };
-    const members = childOf(childOf(root, "0"), "members")?.Children ?? {};
-    for (const [id, node] of Object.entries(members)) {
+    const memberNodesById = childOf(childOf(root, "0"), "members")?.Children ?? {};
+    for (const [id, node] of Object.entries(memberNodesById)) {
       const raftAttributes = parseAttributes(childOf(node, "raftAttributes")?.Value);
       const publishedAttributes = parseAttributes(childOf(node, "attributes")?.Value);
       this.#setMember(parseHexId(id), { ...raftAttributes, ...publishedAttributes });
     }
-    const removed = childOf(childOf(root, "0"), "removed_members")?.Children ?? {};
-    for (const id of Object.keys(removed)) this.#removedIds.add(parseHexId(id));
-    this.#v2Store.load(root, index);
+    const removedMemberNodesById = childOf(childOf(root, "0"), "removed_members")?.Children ?? {};
+    for (const id of Object.keys(removedMemberNodesById)) this.#removedIds.add(parseHexId(id));
+    this.#v2Store.load(root, v2StoreIndex);
     this.#setLearners(learners);
   }
 
@@ -96,16 +98,16 @@ export class EtcdMembers {
       this.#setMember(parseHexId(decodeUtf8(key)), parseAttributes(decodeUtf8(value)));
     for (const { key } of database.readAllRows(EtcdBucket.MEMBERS_REMOVED))
       this.#removedIds.add(parseHexId(decodeUtf8(key)));
-    const row = database
+    const raftConfigurationRow = database
       .readAllRows(EtcdBucket.META)
-      .find(({ key }) => decodeUtf8(key) === CONFIGURATION_KEY);
-    if (row !== undefined)
-      this.#setLearners(LEARNER_IDS_PATTERN.exec(decodeUtf8(row.value))?.[1]!.split(",").map(BigInt) ?? []);
+      .find(({ key }) => decodeUtf8(key) === RAFT_CONFIGURATION_KEY);
+    if (raftConfigurationRow !== undefined)
+      this.#setLearners(LEARNER_IDS_PATTERN.exec(decodeUtf8(raftConfigurationRow.value))?.[1]!.split(",").map(BigInt) ?? []);
   }
 
   /**
    * Sets which members are learners, from the Raft configuration. etcd's member list can't be trusted for
-   * that: before 3.5.31 and 3.6.12, `member update` wrongly marks a learner as a voter there.
+   * that: before 3.5.31 and 3.6.12, `member update` wrongly marks a learner as a voter in that list.
    */
   #setLearners(learners: readonly bigint[]): void {
     for (const [id, member] of this.#members)

@@ -16,6 +16,7 @@ import { alarmsFromWire, decodeMessage, etcdserverpb, saturatingNumber, signedId
 import type { Alarm, QuotaDefinition, StateLoader } from "@quorate/state-machine";
 import { decodeEtcdAuth } from "@quorate/wire";
 
+/** A put or delete of one key, in the form that Quorate's store loads. */
 export type Change = Parameters<StateLoader<unknown>["load"]>[0][number];
 
 /** The contents of an etcd database as of its consistent index. */
@@ -36,17 +37,17 @@ export class EtcdStore {
   #history: EtcdHistory | undefined;
 
   constructor(readonly reader: DatabaseReader) {
-    const meta = new Map(
+    const metaValuesByName = new Map(
       reader
         .readAllRows(EtcdBucket.META)
         .map(({ key, value }) => [Buffer.from(key).toString(), copyBytes(value)]),
     );
-    const metaValue = (name: Uint8Array): Uint8Array | undefined => meta.get(Buffer.from(name).toString());
-    this.consistentIndex = decodeUint64(metaValue(EtcdMeta.CONSISTENT_INDEX)) ?? 0;
-    this.term = decodeUint64(metaValue(EtcdMeta.TERM));
+    const readMetaValue = (name: Uint8Array): Uint8Array | undefined => metaValuesByName.get(Buffer.from(name).toString());
+    this.consistentIndex = decodeUint64(readMetaValue(EtcdMeta.CONSISTENT_INDEX)) ?? 0;
+    this.term = decodeUint64(readMetaValue(EtcdMeta.TERM));
     // A compaction that is only scheduled counts too, because etcd would finish it at its next start.
     const compactionRevisions = [EtcdMeta.SCHEDULED_COMPACTION, EtcdMeta.FINISHED_COMPACTION].map((name) => {
-      const row = metaValue(name);
+      const row = readMetaValue(name);
       return row === undefined ? -1 : (parseRevisionKey(row)?.main ?? -1);
     });
     this.compactRevision = maxOf(compactionRevisions);
@@ -89,7 +90,7 @@ export class EtcdStore {
 /** etcd's database, which a running etcd may change. */
 export class EtcdDatabase implements Disposable {
   readonly #file: ChangingDatabase;
-  #store: EtcdStore | undefined;
+  #cachedStore: EtcdStore | undefined;
 
   constructor(path: string) {
     this.#file = new ChangingDatabase(path);
@@ -101,8 +102,8 @@ export class EtcdDatabase implements Disposable {
    */
   read<T>(use: (store: EtcdStore) => T): T {
     return this.#file.read((reader) => {
-      if (this.#store?.reader !== reader) this.#store = new EtcdStore(reader);
-      return use(this.#store);
+      if (this.#cachedStore?.reader !== reader) this.#cachedStore = new EtcdStore(reader);
+      return use(this.#cachedStore);
     });
   }
 
@@ -114,7 +115,7 @@ export class EtcdDatabase implements Disposable {
 /**
  * Converts a row of etcd's key history to a change for Quorate's store.
  *
- * @returns `undefined` for the row without a key that `snapshot restore --bump-revision` writes.
+ * @returns `undefined` if the row has no key. `snapshot restore --bump-revision` writes such a row.
  */
 export function changeOf({ main, sub, isTombstone, stored }: EtcdChange): Change | undefined {
   if (stored.key.length === 0) return undefined;

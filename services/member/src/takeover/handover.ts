@@ -7,12 +7,9 @@ import * as z from "zod";
 import type { EntryWithRequest } from "./logged-commands";
 
 /**
- * The *handover* in a takeover from etcd. The member whose log was chosen (the source) sends the other
- * members its last log entries and a summary of its state. They can then use the data that they converted
- * themselves, and need no snapshot.
+ * The *handover* in a takeover from etcd. The member whose log was chosen (the source) sends the other members its last log entries and a summary of its state. They can then use the data that they converted themselves, and need no snapshot.
  *
- * Only members may request a handover, and the responses go only to members' inboxes, because they contain
- * values and the key that signs tokens.
+ * A handover contains stored values and the key that signs tokens. So only members may request one, and the responses go only to members' inboxes.
  */
 
 /**
@@ -25,9 +22,9 @@ export interface SourceState {
    * `LoadedState.hash`.
    */
   readonly hash: number;
-  /** The rows that must be equal on all members, but that each member can't derive from its own etcd data. */
+  /** Database rows that must be equal on all members. The source sends them, because the other members can't derive them from their own etcd data. */
   readonly rows: readonly SharedRow[];
-  /** The data directory id of each member that voted in the takeover's ballot, as in `SourceChoice`. */
+  /** By member id, the id of the data directory that each member had when it voted on whose etcd log to continue. */
   readonly directories: ReadonlyMap<bigint, string>;
 }
 
@@ -40,6 +37,7 @@ export interface Handover extends SourceState {
   readonly entries: readonly EntryWithRequest[];
 }
 
+/** The state summary that the source member offers, with access to its etcd log. */
 export interface ServedSourceState extends SourceState {
   /**
    * Returns the entries of etcd's log after `index`. Returns `undefined` if the log doesn't reach back that
@@ -53,19 +51,20 @@ export interface HandoverDependencies {
   readonly subjects: Subjects;
 }
 
-/**
- * A request to the member whose etcd log was chosen. `handover` is the cluster id. With `after`, it requests
- * the log entries after that index and the state summary. Without `after`, it only asks whether these are
- * ready.
- */
+/** The schema of a request to the member whose etcd log was chosen. The field `handover` holds the cluster id. A request with `after` fetches the log entries after that index, and the state summary. A request without `after` only asks whether the member is ready to send them. */
 const HANDOVER_REQUEST = z.object({ handover: z.string(), after: z.number().optional() });
 type HandoverRequest = z.infer<typeof HANDOVER_REQUEST>;
 
 interface ResponseHeader {
+  /** The outcome. "not-yet" and "ready" say whether the member can send a handover. "given": this response contains the handover. "too-far": the requester is too far behind, and needs a snapshot. */
   readonly handover: "not-yet" | "ready" | "too-far" | "given";
+  /** The hash of the source member's state. */
   readonly hash?: number;
+  /** Pairs of a hexadecimal member id and the id of that member's data directory. */
   readonly directories?: readonly (readonly [string, string])[];
+  /** The column of each database row. The rows' keys and values follow the header as binary parts. */
   readonly columns?: readonly SharedRow["column"][];
+  /** The term of each log entry. The entries' data follow the rows as binary parts. */
   readonly terms?: readonly number[];
 }
 
@@ -74,8 +73,8 @@ interface ResponseHeader {
  * snapshot instead.
  */
 const HANDOVER_BYTES_MAX = 128 * 1024 * 1024;
-const POLL_TIMEOUT_MS = 1000;
-const FETCH_TIMEOUT_MS = 30_000;
+const READY_CHECK_TIMEOUT_MS = 1000;
+const HANDOVER_FETCH_TIMEOUT_MS = 30_000;
 
 /**
  * Both sides of the handover in a takeover from etcd. The member whose log was chosen serves its last entries
@@ -94,10 +93,7 @@ export class HandoverService implements AsyncDisposable {
     );
   }
 
-  /**
-   * Starts serving handovers from this member's state, after its etcd log was chosen. The state and its Raft
-   * log must already be on disk.
-   */
+  /** Starts offering this member's last log entries and state summary to the other members. Call it after this member's etcd log was chosen, and once its state and its Raft log are on disk. */
   serve(state: ServedSourceState): void {
     this.#servedState = state;
   }
@@ -107,8 +103,8 @@ export class HandoverService implements AsyncDisposable {
    * `undefined` if the member doesn't respond, because it is down, has restarted, or has joined by a
    * snapshot.
    */
-  async isReady(member: bigint): Promise<boolean | undefined> {
-    const response = await this.#request(member, {}, POLL_TIMEOUT_MS);
+  async isReady(memberId: bigint): Promise<boolean | undefined> {
+    const response = await this.#request(memberId, {}, READY_CHECK_TIMEOUT_MS);
     return response && response.head.handover === "ready";
   }
 
@@ -119,7 +115,7 @@ export class HandoverService implements AsyncDisposable {
    * @returns The handover, or a text that says why there is none.
    */
   async fetch(sourceMemberId: bigint, afterIndex: number): Promise<Handover | string> {
-    const response = await this.#request(sourceMemberId, { after: afterIndex }, FETCH_TIMEOUT_MS);
+    const response = await this.#request(sourceMemberId, { after: afterIndex }, HANDOVER_FETCH_TIMEOUT_MS);
     if (response === undefined) return "the member with the newest data doesn't answer";
     const { handover: status, hash, directories = [], columns = [], terms = [] } = response.head;
     if (status !== "given") return "its etcd was too far behind the newest one";
@@ -159,12 +155,12 @@ export class HandoverService implements AsyncDisposable {
   }
 
   #request(
-    member: bigint,
+    memberId: bigint,
     fields: Pick<HandoverRequest, "after">,
     timeoutMs: number,
   ): Promise<{ readonly head: ResponseHeader; readonly parts: readonly Uint8Array[] } | undefined> {
     const request: HandoverRequest = { handover: hexId(this.ids.clusterId), ...fields };
-    return requestOnBootstrapSubject(this.dependencies, member, request, decodeResponse, timeoutMs);
+    return requestOnBootstrapSubject(this.dependencies, memberId, request, decodeResponse, timeoutMs);
   }
 }
 
@@ -173,14 +169,14 @@ function encodeHandover(
   entries: Iterable<EntryWithRequest> | undefined,
 ): Uint8Array {
   if (entries === undefined) return encodeResponse({ handover: "too-far" });
-  const parts = rows.flatMap(({ key, value }) => [key, value]);
+  const binaryParts = rows.flatMap(({ key, value }) => [key, value]);
   const terms: number[] = [];
   let entryBytes = 0;
   for (const { term, data } of entries) {
     entryBytes += data.length;
     if (entryBytes > HANDOVER_BYTES_MAX) return encodeResponse({ handover: "too-far" });
     terms.push(term);
-    parts.push(data);
+    binaryParts.push(data);
   }
   const directoriesByHexId = [...directories].map(([id, directory]) => [hexId(id), directory] as const);
   return encodeResponse(
@@ -191,7 +187,7 @@ function encodeHandover(
       columns: rows.map(({ column }) => column),
       terms,
     },
-    parts,
+    binaryParts,
   );
 }
 
@@ -218,10 +214,10 @@ function decodeResponse(
 ): { readonly head: ResponseHeader; readonly parts: readonly Uint8Array[] } | undefined {
   const parts: Uint8Array[] = [];
   for (let offset = 0; offset < bytes.length;) {
-    const end = offset + 4 > bytes.length ? Infinity : offset + 4 + readUint32(bytes, offset);
-    if (end > bytes.length) return undefined;
-    parts.push(bytes.subarray(offset + 4, end));
-    offset = end;
+    const partEnd = offset + 4 > bytes.length ? Infinity : offset + 4 + readUint32(bytes, offset);
+    if (partEnd > bytes.length) return undefined;
+    parts.push(bytes.subarray(offset + 4, partEnd));
+    offset = partEnd;
   }
   const headerBytes = parts.shift();
   return headerBytes && { head: JSON.parse(decodeUtf8(headerBytes)) as ResponseHeader, parts };

@@ -11,10 +11,7 @@ type Revision = AppliedPosition["revision"];
  * changes.
  */
 export interface CopyProgress {
-  /**
-   * A counter that increases with each update of the progress. It reveals a copy that has lost its last
-   * writes.
-   */
+  /** A counter that increases with each update of the progress. If the copy has a lower count than an earlier run has recorded, the copy has lost its last writes. */
   readonly step: number;
   /** All changes up to this revision are copied, or etcd had already compacted them. */
   readonly revision: number;
@@ -24,12 +21,9 @@ export interface CopyProgress {
   readonly index: number;
   /** The highest compact revision that etcd's database has had during the copying. */
   readonly compactRevision: number;
-  /** The revision up to which etcd had finished compacting, when changes were last read. */
+  /** The revision up to which etcd had finished deleting compacted history, at the time of the last copy step. */
   readonly finishedCompaction: number;
-  /**
-   * If not 0, etcd has compacted changes before they were copied. A copied key whose last change is older
-   * than this revision may then have been deleted without the copy knowing it.
-   */
+  /** Marks a possible gap in the copy: etcd has compacted changes before they were copied, and these may include deletes. Copied keys whose last change is older than this revision must be checked again. 0 if there is no gap. */
   readonly gapBefore: number;
   /**
    * The log index at which the copy was last complete: it has the effects of all entries up to this index.
@@ -62,6 +56,7 @@ const NOTHING_COPIED: CopyProgress = {
 export type AfterStep = (step: {
   readonly phase: CopyPhase;
   readonly bytes: number;
+  /** The completed part of the phase, from 0 to 1. 0 if it is unknown. */
   readonly fraction: number;
 }) => Promise<void>;
 export type CopyPhase = "copying" | "finding deleted keys" | "compacting" | "verifying";
@@ -90,15 +85,12 @@ const COMPACTION_ROWS_PER_STEP = 2000;
 const CONSISTENT_INDEX_MARGIN = 10;
 
 /**
- * Copies the history of keys from etcd's database into a store, and keeps the copy up to date while etcd
- * runs. The cost of catching up depends on what has changed since the last time, not on the size of the
- * store.
+ * Copies the history of keys from etcd's database into a store, and keeps the copy up to date while etcd runs. The cost of catching up depends on what has changed since the last time, not on the size of the store.
  *
- * etcd only appends to its history, but a compaction may remove changes that aren't copied yet. A missed put
- * does no harm, because it is removed only if the key has a later change, which gets copied. A compacted
- * delete leaves no trace, so the copy searches for missed deletes afterwards.
+ * etcd only appends to its history, but a compaction may remove changes that aren't copied yet. A missed put does no harm: a compaction removes a put only if the key has a later change, and that change gets copied. A compacted delete leaves no trace, so the copy searches for missed deletes afterwards.
  */
 export class HistoryCopy {
+  /** Writes the copied changes, and the progress, into Quorate's store. */
   readonly loader: StateLoader<CopyProgress>;
   #progress: CopyProgress;
   /** The view of etcd's database (one bbolt transaction) from which changes were last read. */
@@ -125,22 +117,19 @@ export class HistoryCopy {
    * @throws {UnusableCopyError} etcd's history differs from the history that was copied so far.
    */
   async catchUp(readLog: () => Promise<EtcdLog>): Promise<number> {
-    const goal = this.database.read(({ revision, consistentIndex }) => ({ revision, consistentIndex }));
+    const positionToReach = this.database.read(({ revision, consistentIndex }) => ({ revision, consistentIndex }));
     let copiedBytes = 0;
     do {
       const { bytes, share: fraction } = this.#copyStep();
       copiedBytes += bytes;
       await this.afterStep({ phase: "copying", bytes, fraction });
-    } while (this.#progress.revision < Math.max(goal.revision, this.#progress.compactRevision));
+    } while (this.#progress.revision < Math.max(positionToReach.revision, this.#progress.compactRevision));
     if (this.#progress.gapBefore > 0) await this.#applyMissedDeletes(await readLog());
-    this.#updateProgress({ gapBefore: 0, wholeAt: goal.consistentIndex });
+    this.#updateProgress({ gapBefore: 0, wholeAt: positionToReach.consistentIndex });
     return copiedBytes;
   }
 
-  /**
-   * Deletes the key versions that etcd has compacted from the copy. Call it only after `catchUp`. A takeover
-   * needn't call it, because a running member compacts its store by itself.
-   */
+  /** Compacts the copy as far as etcd has compacted its own history. Call it only after `catchUp`. A takeover needn't call it, because a running member compacts its store by itself. */
   async compact(): Promise<void> {
     const compactUpToRevision = Math.min(this.#progress.compactRevision, this.#progress.revision) as Revision;
     while (this.loader.compactStep(compactUpToRevision, COMPACTION_ROWS_PER_STEP))
@@ -162,10 +151,10 @@ export class HistoryCopy {
     let lastCopiedRow: EtcdChange | undefined;
     let bytes = 0;
     const { revision, share: fractionCopied } = this.database.read((store) => {
-      const main = lastCopiedRow === undefined ? this.#progress.revision + 1 : lastCopiedRow.main;
-      const sub = lastCopiedRow === undefined ? 0 : lastCopiedRow.sub + 1;
-      if (store !== this.#lastReadStore) this.#onNewTransaction(store, main);
-      for (const row of store.history.changes(main, sub)) {
+      const startRevision = lastCopiedRow === undefined ? this.#progress.revision + 1 : lastCopiedRow.main;
+      const startSubRevision = lastCopiedRow === undefined ? 0 : lastCopiedRow.sub + 1;
+      if (store !== this.#lastReadStore) this.#onNewTransaction(store, startRevision);
+      for (const row of store.history.changes(startRevision, startSubRevision)) {
         if (bytes >= STEP_BYTES && row.main > lastCopiedRow!.main)
           return { revision: lastCopiedRow!.main, share: store.history.fractionBefore(row.main) };
         const change = changeOf(row);
@@ -181,12 +170,12 @@ export class HistoryCopy {
       });
     this.#updateProgress({ revision });
     const { compactRevision, gapBefore } = this.#progress;
-    const options = {
+    const loadOptions = {
       compactRevision: compactRevision as Revision,
       hasGaps: gapBefore > 0,
       progress: this.#progress,
     };
-    this.loader.load(changes, options);
+    this.loader.load(changes, loadOptions);
     return { bytes, share: fractionCopied };
   }
 
@@ -213,21 +202,17 @@ export class HistoryCopy {
     this.#lastReadStore = store;
   }
 
-  /**
-   * Removes from the copy the keys that etcd has deleted, when etcd compacted the delete before it was
-   * copied. Only keys that the log entries may have deleted are checked. If the log doesn't reach back far
-   * enough, all keys are checked.
-   */
+  /** Removes keys from the copy whose deletion was missed. A delete is missed if etcd compacts it before it is copied. Only keys that the log entries may have deleted are checked. If the log doesn't reach back far enough, all keys are checked. */
   async #applyMissedDeletes(log: EtcdLog): Promise<void> {
     const { wholeAt: lastCompleteIndex, index, gapBefore: gapBeforeRevision } = this.#progress;
     const scanAfterIndex = [CONSISTENT_INDEX_MARGIN, 0]
       .flatMap((margin) => (lastCompleteIndex === undefined ? [] : [Math.max(lastCompleteIndex - margin, 0)]))
       .find((from) => log.covers(from, Math.max(index, from + 1)));
-    const versions =
+    const versionsToCheck =
       scanAfterIndex === undefined
         ? this.loader.versionsIn(EMPTY_BYTES, undefined)
         : possiblyDeletedVersions(log.changes(log.entriesAfter(scanAfterIndex)), this.loader);
-    for (const { keys, bytes, compactRevision } of deletedKeys(versions, gapBeforeRevision, this.database)) {
+    for (const { keys, bytes, compactRevision } of deletedKeys(versionsToCheck, gapBeforeRevision, this.database)) {
       if (compactRevision > this.#progress.compactRevision) this.sync({ compactRevision });
       this.loader.removeKeys(keys);
       await this.afterStep({ phase: "finding deleted keys", bytes, fraction: 0 });

@@ -13,7 +13,7 @@ const RESTART_ETCD_ADVICE = "Nothing was changed. Start etcd again";
  * The maximum number of keys of etcd's v2 API that an error message lists one by one. If there are more, it
  * lists their top-level directories instead.
  */
-const V2_KEYS_NAMED_MAX = 100;
+const LISTED_V2_KEYS_MAX = 100;
 
 interface EtcdDirectoryOptions {
   readonly directory: string;
@@ -28,13 +28,13 @@ interface EtcdDirectoryOptions {
  * @throws {StoredMemberError} The data can't be taken over completely. The message says what to do.
  */
 export function readEtcdDirectory(options: EtcdDirectoryOptions): EtcdDirectory {
-  const etcd = readStoppedEtcd(options);
-  const refusals = takeoverRefusals(etcd);
+  const etcdData = readStoppedEtcd(options);
+  const refusals = takeoverRefusals(etcdData);
   if (refusals.length > 0)
     throw new StoredMemberError(
       `Cannot take over the data of etcd in ${options.directory}: ${refusals.join(" Also, ")}`,
     );
-  return etcd;
+  return etcdData;
 }
 
 function readStoppedEtcd({ directory, walDir }: EtcdDirectoryOptions): EtcdDirectory {
@@ -63,13 +63,13 @@ function readStoppedEtcd({ directory, walDir }: EtcdDirectoryOptions): EtcdDirec
  * that also says what to do.
  */
 export function takeoverRefusals(directory: EtcdDirectory): string[] {
-  const refusals: string[] = [];
-  const refuse = (why: string): void => void refusals.push(why);
+  const refusalReasons: string[] = [];
+  const addRefusalReason = (why: string): void => void refusalReasons.push(why);
   const { members, memberId, unappliedEntries } = directory;
   if (members.removed.includes(memberId))
-    refuse("etcd's cluster has removed this member. Add it again, and start it with an empty directory.");
+    addRefusalReason("etcd's cluster has removed this member. Add it again, and start it with an empty directory.");
   if (isUnusedRestore(directory) && stalenessAt(directory.databasePath) === "same-keys")
-    refuse(
+    addRefusalReason(
       "it was restored from the file member/snap/db of a directory that Quorate had taken over, so it lacks every write since that takeover. " +
         "Restore a backup with `quorate restore`, or a file of `etcdctl snapshot save`. If that file is all that is left, restore it with " +
         "Quorate's `etcdutl snapshot restore --skip-hash-check --accept-stale`.",
@@ -79,21 +79,21 @@ export function takeoverRefusals(directory: EtcdDirectory): string[] {
     if (content.kind !== "other") continue;
     const { request } = content;
     if (request.kind !== "unknown") continue;
-    refuse(`entry ${index} of its log has a request (${request.field}) of a later version of etcd.`);
+    addRefusalReason(`entry ${index} of its log has a request (${request.field}) of a later version of etcd.`);
     break;
   }
   const v2Keys = members.clientKeys(Date.now());
   if (v2Keys.length > 0)
-    refuse(
+    addRefusalReason(
       `it has keys of the API of etcd 2, which Quorate does not serve: ${listOfV2Keys(v2Keys)}. ` +
         `${RESTART_ETCD_ADVICE} with --enable-v2, and copy or delete them (\`ETCDCTL_API=2 etcdctl rm --recursive\`).`,
     );
   if (alarms.some(({ type }) => type === "corrupt"))
-    refuse(
+    addRefusalReason(
       "etcd has raised the alarm CORRUPT, so its members hold different data, and it is not known which are right. " +
         `${RESTART_ETCD_ADVICE}, replace the corrupt members, and run \`etcdctl alarm disarm\`.`,
     );
-  return refusals;
+  return refusalReasons;
 }
 
 /**
@@ -101,7 +101,7 @@ export function takeoverRefusals(directory: EtcdDirectory): string[] {
  * Either way the list is complete, so the operator can delete all keys in one go.
  */
 function listOfV2Keys(keys: readonly string[]): string {
-  if (keys.length <= V2_KEYS_NAMED_MAX) return keys.join(", ");
+  if (keys.length <= LISTED_V2_KEYS_MAX) return keys.join(", ");
   const keysByTopDirectory = Map.groupBy(keys, (key) => /^\/[^/]*\/?/.exec(key)![0]);
   return [...keysByTopDirectory]
     .map(([topDirectory, { length }]) =>

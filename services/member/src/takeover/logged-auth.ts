@@ -8,7 +8,7 @@ import { decodeMessage, etcdserverpb } from "@quorate/protocol";
 type Caller = NonNullable<Command["caller"]>;
 type AuthCommand = Extract<Command, { readonly kind: "auth" }>["request"];
 
-/** The bcrypt cost for hashing passwords from etcd's log. It is etcd's default. */
+/** The bcrypt cost factor (work factor) for hashing passwords from etcd's log. It is etcd's default. */
 const BCRYPT_COST = 10;
 
 /**
@@ -35,15 +35,15 @@ export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand |
       return { action: "user-delete", name };
     }
     case "user-change-password": {
-      const type = pb.AuthUserChangePasswordRequest;
-      const request = decodeMessage("AuthUserChangePasswordRequest", type, data);
+      const messageType = pb.AuthUserChangePasswordRequest;
+      const request = decodeMessage("AuthUserChangePasswordRequest", messageType, data);
       // After a change to an empty password, the user can't log in with any password. An empty hash has that
       // effect.
-      const isEmpty = request.password === "" && request.hashedPassword === "";
+      const isPasswordEmpty = request.password === "" && request.hashedPassword === "";
       return {
         action: "user-change-password",
         name: request.name,
-        passwordHash: isEmpty ? "" : passwordHashOf(request),
+        passwordHash: isPasswordEmpty ? "" : passwordHashOf(request),
       };
     }
     case "user-grant-role": {
@@ -63,8 +63,8 @@ export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand |
       return { action: "role-delete", name: role };
     }
     case "role-grant-permission": {
-      const type = pb.AuthRoleGrantPermissionRequest;
-      const { name, perm } = decodeMessage("AuthRoleGrantPermissionRequest", type, data);
+      const messageType = pb.AuthRoleGrantPermissionRequest;
+      const { name, perm } = decodeMessage("AuthRoleGrantPermissionRequest", messageType, data);
       return {
         action: "role-grant-permission",
         name,
@@ -72,8 +72,8 @@ export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand |
       };
     }
     case "role-revoke-permission": {
-      const type = pb.AuthRoleRevokePermissionRequest;
-      const { role, key, rangeEnd } = decodeMessage("AuthRoleRevokePermissionRequest", type, data);
+      const messageType = pb.AuthRoleRevokePermissionRequest;
+      const { role, key, rangeEnd } = decodeMessage("AuthRoleRevokePermissionRequest", messageType, data);
       return { action: "role-revoke-permission", name: role, range: keyRangeFromWire(key, rangeEnd) };
     }
     default:
@@ -81,11 +81,7 @@ export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand |
   }
 }
 
-/**
- * Returns the user on whose behalf a request from etcd's log is applied. The log also contains requests that
- * etcd refused for lack of permission when it applied them, and these must be refused here too. etcd checks
- * permissions at that point only for the kinds listed below, so all other requests run as root.
- */
+/** Returns the user on whose behalf a request from etcd's log is applied. The user matters because etcd logs some requests, and then refuses them for lack of permission when it applies them. Quorate must refuse the same requests. etcd makes that check only for the kinds of request listed below, so all other requests run as root. */
 export function callerOf(kind: Command["kind"], { user, authRevision }: LoggedCaller): Caller {
   const since = undefined;
   switch (kind) {

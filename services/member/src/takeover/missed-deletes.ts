@@ -13,9 +13,7 @@ import type { EntryWithRequest } from "./logged-commands";
 /**
  * Finds the deletes that were missed while copying etcd's history.
  *
- * A compaction in etcd leaves no trace of a deleted key. So a copied key counts as deleted if etcd no longer
- * has the row of the key's copied version, and no later change of the key was copied. etcd's log is used only
- * to narrow down which keys to check. The outcome of its requests doesn't matter.
+ * A compaction in etcd leaves no trace of a deleted key. So a copied key counts as deleted if two things hold: etcd no longer has the copied version of the key, and the copy has no later change of the key. etcd's log is used only to narrow down which keys to check. It doesn't matter whether the logged requests succeeded.
  */
 
 type CopiedKeys = Pick<StateLoader<unknown>, "versionsOf" | "versionsIn" | "leaseKeys">;
@@ -37,20 +35,19 @@ export function* possiblyDeletedVersions(
   copy: CopiedKeys,
 ): Generator<KeyVersion> {
   const visitedRanges = new Set<string>();
-  let keys: Uint8Array[] = [];
-  const lookUpVersions = (): KeyVersion[] => copy.versionsOf(keys).filter((version) => version !== undefined);
+  let candidateKeys: Uint8Array[] = [];
+  const lookUpVersions = (): KeyVersion[] => copy.versionsOf(candidateKeys).filter((version) => version !== undefined);
   for (const { data } of entries) {
     const request = decodeLoggedRequest(data);
     if (request.kind === "lease-revoke")
-      for (const key of copy.leaseKeys(decodeLeaseRevokeRequest(request.data).id)) keys.push(key);
+      for (const key of copy.leaseKeys(decodeLeaseRevokeRequest(request.data).id)) candidateKeys.push(key);
     for (const op of operationsOf(request)) {
-      // A put with a lease makes the key a candidate. The copy may have missed this put, and so doesn't know
-      // that revoking the lease has deleted the key.
-      if (op.kind === "put" && op.request.lease !== 0n) keys.push(copyBytes(op.request.key));
+      // A key that was put with a lease must be checked too. If the copy has missed this put, it doesn't know that revoking the lease deletes the key.
+      if (op.kind === "put" && op.request.lease !== 0n) candidateKeys.push(copyBytes(op.request.key));
       if (op.kind !== "delete-range") continue;
       const { key, rangeEnd } = op.request;
       if (rangeEnd === undefined || rangeEnd.length === 0) {
-        keys.push(copyBytes(key));
+        candidateKeys.push(copyBytes(key));
         continue;
       }
       const rangeId = JSON.stringify([binaryString(key), binaryString(rangeEnd)]);
@@ -58,9 +55,9 @@ export function* possiblyDeletedVersions(
       visitedRanges.add(rangeId);
       yield* copy.versionsIn(key, rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd);
     }
-    if (keys.length < KEYS_PER_STEP) continue;
+    if (candidateKeys.length < KEYS_PER_STEP) continue;
     yield* lookUpVersions();
-    keys = [];
+    candidateKeys = [];
   }
   yield* lookUpVersions();
 }
@@ -103,11 +100,11 @@ export function* deletedKeys(
   database: EtcdDatabase,
 ): Generator<DeletedKeys> {
   let batch: KeyVersion[] = [];
-  let count = 0;
+  let visitedCount = 0;
   for (const { key, modRevision } of versions) {
     if (modRevision < beforeRevision) batch.push({ key, modRevision });
-    count += 1;
-    if (count % KEYS_PER_STEP !== 0) continue;
+    visitedCount += 1;
+    if (visitedCount % KEYS_PER_STEP !== 0) continue;
     yield findMissingVersions(batch, database);
     batch = [];
   }
@@ -115,21 +112,21 @@ export function* deletedKeys(
 }
 
 function findMissingVersions(versions: readonly KeyVersion[], database: EtcdDatabase): DeletedKeys {
-  const keys: Uint8Array[] = [];
-  let bytes = 0;
+  const missingKeys: Uint8Array[] = [];
+  let bytesRead = 0;
   for (const [mainRevision, versionsOfRevision] of Map.groupBy(versions, ({ modRevision }) => modRevision)) {
     const unseenKeys = new Map(versionsOfRevision.map(({ key }) => [binaryString(key), key]));
     let nextSubRevision = 0;
     database.read(({ history }) => {
       for (const change of history.changes(mainRevision, nextSubRevision)) {
         if (change.main > mainRevision) return;
-        bytes += change.row.value.length;
+        bytesRead += change.row.value.length;
         nextSubRevision = change.sub + 1;
         unseenKeys.delete(binaryString(change.stored.key));
         if (unseenKeys.size === 0) return;
       }
     });
-    for (const key of unseenKeys.values()) keys.push(key);
+    for (const key of unseenKeys.values()) missingKeys.push(key);
   }
-  return { keys, bytes, compactRevision: database.read(({ compactRevision }) => compactRevision) };
+  return { keys: missingKeys, bytes: bytesRead, compactRevision: database.read(({ compactRevision }) => compactRevision) };
 }

@@ -33,11 +33,11 @@ export async function openCopy({
   expected: expectedProgress,
   afterStep,
 }: OpenCopyOptions): Promise<OpenCopy> {
-  await using stack = new AsyncDisposableStack();
-  const { store } = stack.use(await openState(directory));
-  const copy = new HistoryCopy(store, stack.use(new EtcdDatabase(databasePath)), afterStep);
+  await using cleanupStack = new AsyncDisposableStack();
+  const { store } = cleanupStack.use(await openState(directory));
+  const copy = new HistoryCopy(store, cleanupStack.use(new EtcdDatabase(databasePath)), afterStep);
   if (copy.progress.step < (expectedProgress?.step ?? 0))
     throw new UnusableCopyError("they are corrupt: their last changes are missing");
-  const resources = stack.move();
+  const resources = cleanupStack.move();
   return { directory, copy, [Symbol.asyncDispose]: () => resources.disposeAsync() };
 }

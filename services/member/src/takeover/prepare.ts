@@ -51,11 +51,9 @@ export interface PrepareSettings {
    * doesn't slow down etcd's writers.
    */
   readonly bytesPerSecond: number | undefined;
-  /** Keeps following etcd's changes until etcd stops. */
+  /** If true, the command keeps copying etcd's changes until etcd stops. */
   readonly follows: boolean;
-  /**
-   * Verifies the copy against etcd's HashKV, even if the database is large or the copy was verified before.
-   */
+  /** If true, the copy is verified against etcd's HashKV, even if the database is large or the copy was verified before. */
   readonly forcesHashCheck: boolean;
 }
 
@@ -67,7 +65,7 @@ export interface PrepareDependencies {
    * @param fraction From 0 to 1; 0 if it is unknown.
    */
   readonly progress: (phase: CopyPhase, fraction: number) => void;
-  /** Stops the work gracefully. */
+  /** Aborting this signal stops the copying gracefully. */
   readonly signal: AbortSignal;
 }
 
@@ -76,30 +74,21 @@ export interface PrepareDependencies {
  * hashes, which takes about a quarter of a second at this size.
  */
 export const HASHED_BYTES_MAX = 256 * 1024 * 1024;
+/** How often the command copies etcd's new writes, while it waits for etcd to stop. */
 const FOLLOW_INTERVAL_MS = 1000;
-const DISK_CHECK_INTERVAL_MS = 200;
+const FREE_SPACE_CHECK_INTERVAL_MS = 200;
 /**
  * How often the copy process checks whether a Quorate member has started in the directory. A starting member
  * may have to wait this long until the process releases the copied data.
  */
-const POLL_MS = 25;
-/**
- * The time after which a free lock on etcd's database is checked again. A running etcd releases that lock for
- * a moment when it defragments.
- */
+const POLL_INTERVAL_MS = 25;
+/** If the lock on etcd's database is free, it is checked again after this time before etcd counts as stopped. A running etcd releases that lock for a moment when it defragments. */
 const LOCK_RECHECK_MS = 100;
 /** The maximum number of catch-up rounds, each of which copies what etcd wrote during the round before. */
 const CATCH_UP_ROUNDS_MAX = 5;
-/**
- * The copy's RocksDB store is closed and reopened after this many new bytes. Opening a store replays its
- * unflushed writes, and reopening early keeps that work from delaying the member's start.
- */
+/** The copy's RocksDB store is closed and reopened after this many new bytes. Opening a store replays its unflushed writes. Reopening does that work now, so that it doesn't delay the member's start. */
 const REOPEN_AFTER_BYTES = 16 * 1024 * 1024;
-/**
- * How far before the copied log index the bookmark (the resume point for reading etcd's WAL) is set. If this
- * member's log is chosen for the new cluster, members whose etcd stopped a moment earlier fetch these entries
- * from it.
- */
+/** The bookmark is the position from which a later start reads etcd's WAL. It is set this far before the last copied log entry. If this member's log is chosen for the new cluster, it can then send these entries to members whose etcd stopped a moment earlier. */
 const BOOKMARK_MARGIN = { entries: 5000, bytes: 8 * 1024 * 1024 };
 /**
  * How many times reading a running etcd's WAL is attempted. A read can fail because etcd is just writing the
@@ -161,7 +150,7 @@ export async function readRunningEtcd(
       const mayBeTransient =
         error instanceof CorruptLogError || (error as NodeJS.ErrnoException).code === "ENOENT";
       if (!mayBeTransient || attempt === WAL_READ_ATTEMPTS) throw error;
-      await pause(POLL_MS);
+      await pause(POLL_INTERVAL_MS);
     }
   }
 }
@@ -195,11 +184,13 @@ export async function prepareTakeover(
  * date.
  */
 class Preparation {
-  #etcd: EtcdDirectory;
+  #etcdData: EtcdDirectory;
+  /** The position in etcd's WAL from which the next read of the WAL starts. */
   #walBookmark: LogBookmark | undefined;
   #openedCopy: OpenCopy | undefined;
   readonly #throttle: Throttle;
   #nextDiskCheckAt = 0;
+  /** True once the first copy is complete, and the command keeps copying etcd's new writes until etcd stops. */
   #isFollowing = false;
 
   constructor(
@@ -211,7 +202,7 @@ class Preparation {
     etcd: EtcdDirectory,
     private readonly dependencies: PrepareDependencies,
   ) {
-    this.#etcd = etcd;
+    this.#etcdData = etcd;
     this.#throttle = new Throttle(
       { bytesPerSecond: context.settings.bytesPerSecond, processors: availableParallelism() },
       { now: () => performance.now(), cpuTimeMs },
@@ -233,12 +224,12 @@ class Preparation {
 
   async #resumeOrRestartCopy(): Promise<boolean> {
     const { directory } = this.context;
-    const verdict = checkPreparedData(directory, this.#etcd);
-    let unusableReason = verdict.kind === "unusable" ? verdict.why : undefined;
-    if ("record" in verdict) {
-      this.#walBookmark = verdict.record.bookmark;
+    const earlierCopyVerdict = checkPreparedData(directory, this.#etcdData);
+    let unusableReason = earlierCopyVerdict.kind === "unusable" ? earlierCopyVerdict.why : undefined;
+    if ("record" in earlierCopyVerdict) {
+      this.#walBookmark = earlierCopyVerdict.record.bookmark;
       try {
-        return await this.#runCopy(verdict.record.progress);
+        return await this.#runCopy(earlierCopyVerdict.record.progress);
       } catch (error) {
         if (!isCopyError(error)) throw error;
         unusableReason = whyUnusable(error);
@@ -250,7 +241,7 @@ class Preparation {
       );
     this.#removePreparedData();
     try {
-      this.#advanceWalBookmark(this.#etcd.withStore((store) => store.consistentIndex));
+      this.#advanceWalBookmark(this.#etcdData.withStore((store) => store.consistentIndex));
       return await this.#runCopy(undefined);
     } catch (error) {
       if (!(error instanceof UnusableCopyError)) throw error;
@@ -291,7 +282,7 @@ class Preparation {
     const { revision } = this.#copy.progress;
     const newRevisionsText = startRevision === 0 ? "" : ` (${revision - startRevision} revisions were new)`;
     print(
-      `Prepared ${String(this.#etcd)} up to revision ${revision}${newRevisionsText}, in ${preparedDirectory(this.context.directory)}.`,
+      `Prepared ${String(this.#etcdData)} up to revision ${revision}${newRevisionsText}, in ${preparedDirectory(this.context.directory)}.`,
     );
   }
 
@@ -305,7 +296,7 @@ class Preparation {
 
   async #followEtcd(): Promise<void> {
     const { print } = this.dependencies;
-    const isRunning = (): Promise<boolean> => isEtcdRunning(this.#etcd.databasePath);
+    const isRunning = (): Promise<boolean> => isEtcdRunning(this.#etcdData.databasePath);
     this.#isFollowing = true;
     if (await isRunning()) print("Following etcd until it stops.");
     for (let unflushedBytes = 0, hasStopped = false; !hasStopped;) {
@@ -315,9 +306,9 @@ class Preparation {
         const deadline = performance.now() + FOLLOW_INTERVAL_MS;
         performance.now() < deadline && (await isRunning());
       )
-        await this.#wait(LOCK_RECHECK_MS);
+        await this.#sleepUnlessStopped(LOCK_RECHECK_MS);
       if (!(await isRunning()))
-        hasStopped = await this.#wait(LOCK_RECHECK_MS).then(async () => !(await isRunning()));
+        hasStopped = await this.#sleepUnlessStopped(LOCK_RECHECK_MS).then(async () => !(await isRunning()));
       const consistentIndex = this.#copy.database.read((store) => store.consistentIndex);
       if (consistentIndex !== this.#copy.progress.wholeAt) unflushedBytes += await this.#runCatchUpRound();
       if (unflushedBytes < REOPEN_AFTER_BYTES || hasStopped) continue;
@@ -341,7 +332,7 @@ class Preparation {
   async #verify(): Promise<void> {
     const { options, settings } = this.context;
     const { print } = this.dependencies;
-    const { databasePath } = this.#etcd;
+    const { databasePath } = this.#etcdData;
     const { revision } = this.#copy.progress;
     let hashSkipReason: string | undefined;
     if (!(await isEtcdRunning(databasePath))) hashSkipReason = "etcd doesn't run";
@@ -350,16 +341,16 @@ class Preparation {
         "etcd would hold back writes while it hashes this much. --hash-kv asks it all the same";
     const etcdHash =
       hashSkipReason === undefined
-        ? await requestEtcdHash(this.#etcd, revision, options).catch(
+        ? await requestEtcdHash(this.#etcdData, revision, options).catch(
             (error: unknown) => void (hashSkipReason = messageOf(error)),
           )
         : undefined;
-    const result = await verifyCopy(this.#copy, etcdHash);
+    const verificationResult = await verifyCopy(this.#copy, etcdHash);
     this.#copy.sync({ wasCompared: true });
-    if (result === "overtaken")
+    if (verificationResult === "overtaken")
       return print("Not verified, because etcd has compacted meanwhile. --hash-kv tries again.");
     print(
-      result === "hash"
+      verificationResult === "hash"
         ? `Verified: the hash at revision ${revision} is ${etcdHash!.hash}, as etcd's HashKV.`
         : `Verified against etcd's database at revision ${revision}, without its HashKV: ${hashSkipReason ?? "it covers other revisions"}.`,
     );
@@ -374,14 +365,14 @@ class Preparation {
     const bookmark = this.#walBookmark!;
     const etcd = await readRunningEtcd(this.context.options, bookmark);
     const isSameLog =
-      String(etcd) === String(this.#etcd) && (etcd.hasPurged(bookmark) || etcd.hasBookmark(bookmark));
+      String(etcd) === String(this.#etcdData) && (etcd.hasPurged(bookmark) || etcd.hasBookmark(bookmark));
     if (!isSameLog) throw new UnusableCopyError("etcd's log was replaced meanwhile");
-    this.#etcd = etcd;
+    this.#etcdData = etcd;
     return etcd;
   }
 
   #advanceWalBookmark(index: number): void {
-    const { log, snapshotIndex } = this.#etcd;
+    const { log, snapshotIndex } = this.#etcdData;
     this.#walBookmark =
       log.createBookmark({ index, margin: BOOKMARK_MARGIN, outlineAfter: snapshotIndex }) ??
       this.#walBookmark;
@@ -398,13 +389,13 @@ class Preparation {
   async #openCopy(expectedProgress: CopyProgress | undefined): Promise<void> {
     const { directory } = this.context;
     const preparedPath = preparedDirectory(directory);
-    // Opening the store changes its files, so first record that the copy is no longer closed.
+    // Opening the store changes its files, so first record in `prepared.json` that the copy is open.
     if (expectedProgress !== undefined)
       writePrepared(directory, { bookmark: this.#walBookmark!, progress: expectedProgress, isClosed: false });
     const afterStep: AfterStep = (finishedStep) => this.#afterStep(finishedStep);
     this.#openedCopy = await openCopy({
       directory: preparedPath,
-      databasePath: this.#etcd.databasePath,
+      databasePath: this.#etcdData.databasePath,
       expected: expectedProgress,
       afterStep,
     });
@@ -442,13 +433,12 @@ class Preparation {
     if (!this.#isFollowing) this.dependencies.progress(phase, fraction);
     const now = performance.now();
     if (now >= this.#nextDiskCheckAt) {
-      this.#nextDiskCheckAt = now + DISK_CHECK_INTERVAL_MS;
+      this.#nextDiskCheckAt = now + FREE_SPACE_CHECK_INTERVAL_MS;
       if (inspectFileSystem(this.context.directory).freeBytes < FREE_BYTES_MIN) throw new DiskSpaceLow();
     }
     const consistentIndex = this.#copy.database.read((store) => store.consistentIndex);
-    // While following etcd, the copy must keep up with etcd's writes, so CPU use isn't throttled. The work is
-    // then only proportional to those writes.
-    await this.#wait(
+    // After the first copy, the command may keep following etcd's writes. It must keep up with them, so its CPU use isn't throttled then. That does no harm, because the work is only proportional to etcd's writes.
+    await this.#sleepUnlessStopped(
       this.#throttle.pauseAfter({ bytes, index: consistentIndex, isUrgent: this.#isFollowing }),
     );
   }
@@ -458,10 +448,10 @@ class Preparation {
    *
    * @throws {PreparationStopped} The operator has interrupted the process, or a Quorate member has started.
    */
-  async #wait(milliseconds: number): Promise<void> {
+  async #sleepUnlessStopped(milliseconds: number): Promise<void> {
     const deadline = performance.now() + milliseconds;
     do {
-      await pause(Math.min(Math.max(deadline - performance.now(), 0), POLL_MS));
+      await pause(Math.min(Math.max(deadline - performance.now(), 0), POLL_INTERVAL_MS));
       if (this.dependencies.signal.aborted || hasTakenOver(this.context.directory))
         throw new PreparationStopped();
     } while (performance.now() < deadline);

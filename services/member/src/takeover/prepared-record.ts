@@ -44,16 +44,18 @@ export type PreparedVerdict =
  * The format of `prepared.json`. The record's fields aren't validated one by one, because the checksum covers
  * their JSON text.
  */
-const PREPARED_JSON = {
+const PREPARED_FILE_FORMAT = {
   format: FORMATS.prepared,
   schema: z
     .object({ checksum: z.number(), record: z.custom<PreparedRecord>() })
     .refine(({ checksum, record }) => checksum === checksumOf(record)),
 };
 
+/** The file that describes the copy of etcd's data that `quorate takeover prepare` has made. */
 export const RECORD_FILE = "prepared.json";
+/** The reason to show if the data that were copied ahead of a takeover are incomplete. */
 export const INCOMPLETE_REASON = "they are half made";
-const TABLE_FILE_PATTERN = /\.(?:sst|blob)$/;
+const ROCKSDB_DATA_FILE_PATTERN = /\.(?:sst|blob)$/;
 /** Matches RocksDB's info logs and its lock file, which may change. */
 const VOLATILE_FILE_PATTERN = /^(?:LOG|LOCK)/;
 
@@ -71,7 +73,7 @@ export function preparedLock(directory: string): string {
 export function writePrepared(directory: string, fields: Omit<PreparedRecord, "files">): void {
   const preparedPath = preparedDirectory(directory);
   const mustStayUnchanged = (name: string): boolean =>
-    fields.isClosed ? !VOLATILE_FILE_PATTERN.test(name) : TABLE_FILE_PATTERN.test(name);
+    fields.isClosed ? !VOLATILE_FILE_PATTERN.test(name) : ROCKSDB_DATA_FILE_PATTERN.test(name);
   // While the store is open, RocksDB may still be writing table files. So list only the files of the previous
   // record: those were listed when the store was closed, and are complete.
   const previousRecord = fields.isClosed ? undefined : readPrepared(directory);
@@ -79,18 +81,18 @@ export function writePrepared(directory: string, fields: Omit<PreparedRecord, "f
   const files = (fields.isClosed ? readdirSync(join(preparedPath, "state")) : previousFileNames)
     .filter(mustStayUnchanged)
     .flatMap((name) => {
-      const stamp = readSizeAndMtime(join(preparedPath, "state", name));
-      return stamp === undefined ? [] : [[name, stamp] as const];
+      const sizeAndMtime = readSizeAndMtime(join(preparedPath, "state", name));
+      return sizeAndMtime === undefined ? [] : [[name, sizeAndMtime] as const];
     });
   const record: PreparedRecord = { ...fields, files: Object.fromEntries(files) };
-  writeJsonFile(join(preparedPath, RECORD_FILE), PREPARED_JSON, { checksum: checksumOf(record), record });
+  writeJsonFile(join(preparedPath, RECORD_FILE), PREPARED_FILE_FORMAT, { checksum: checksumOf(record), record });
 }
 
 /** Reads `prepared.json`. If the file is missing or unusable, returns the reason as a string. */
 export function readPrepared(directory: string): PreparedRecord | string {
   const path = join(preparedDirectory(directory), RECORD_FILE);
   try {
-    return readJsonFile(path, PREPARED_JSON)?.record ?? INCOMPLETE_REASON;
+    return readJsonFile(path, PREPARED_FILE_FORMAT)?.record ?? INCOMPLETE_REASON;
   } catch (error) {
     if (error instanceof StorageFormatError) return error.message;
     if ((error as NodeJS.ErrnoException).code === "EACCES") return `this user may not read ${path}`;
@@ -142,28 +144,25 @@ function findIdentityMismatch(
 }
 
 function findChangedFile(directory: string, { files, isClosed }: PreparedRecord): string | undefined {
-  for (const [name, stamp] of Object.entries(files)) {
-    const actualStamp = readSizeAndMtime(join(preparedDirectory(directory), "state", name));
-    if (actualStamp === undefined && isClosed) return `they are corrupt: state/${name} is missing`;
-    if (actualStamp !== undefined && actualStamp !== stamp)
+  for (const [name, recordedSizeAndMtime] of Object.entries(files)) {
+    const actualSizeAndMtime = readSizeAndMtime(join(preparedDirectory(directory), "state", name));
+    if (actualSizeAndMtime === undefined && isClosed) return `they are corrupt: state/${name} is missing`;
+    if (actualSizeAndMtime !== undefined && actualSizeAndMtime !== recordedSizeAndMtime)
       return `they are corrupt, or were copied: state/${name} has changed`;
   }
   return undefined;
 }
 
-/**
- * Returns why the copy doesn't match etcd's history, if so. A cluster that was restored from a snapshot has
- * the same ids as before, so only its WAL or its database rows reveal the restore.
- */
+/** Returns why the copy doesn't match etcd's history, or `undefined` if it matches. Comparing ids is not enough: a cluster that was restored from a snapshot has the same ids as before. Only its WAL or its database rows reveal the restore. */
 function findHistoryMismatch(
   { bookmark, progress }: PreparedRecord,
   etcd: EtcdDirectory,
 ): string | undefined {
-  const relation = etcd.withStore((store) => compareHistory(progress, store));
-  if (relation === "other") return OTHER_HISTORY_REASON;
+  const historyComparison = etcd.withStore((store) => compareHistory(progress, store));
+  if (historyComparison === "other") return OTHER_HISTORY_REASON;
   if (etcd.hasBookmark(bookmark)) return undefined;
   if (!etcd.hasPurged(bookmark)) return "etcd's log does not go on from them: it was replaced since";
-  return relation === "same"
+  return historyComparison === "same"
     ? undefined
     : "they are too old: neither etcd's log nor its history reaches back to them";
 }

@@ -1,11 +1,7 @@
 /**
- * The text that a member writes into a restored etcd database once the member has used that database. A
- * database without this text is a fresh restore.
+ * The text that a member writes into a restored etcd database once the member has used that database. A restored database without this text is a fresh restore.
  *
- * Nothing else can show the difference. Two restores of one snapshot have the same bytes. A marker file next
- * to the database would survive when a new restore is copied over the database. File times are unreliable
- * after a clock change or a file-level restore. The text is stored in the unused part of the first page,
- * which etcd neither reads nor includes in a checksum.
+ * Only the text can tell a fresh restore from a used one. Two restores of one snapshot have the same bytes. A marker file next to the database would survive when a new restore is copied over the database. File times are unreliable after a clock change or a file-level restore. The text is stored in the unused part of the first page, which etcd neither reads nor includes in a checksum.
  *
  * The database of an etcd that served until the takeover doesn't get this text, because it is not a restore.
  */
@@ -46,14 +42,14 @@ export function markRestore(directory: string, walDir: string | undefined): void
   const nodeDir = join(resolveMemberDirectory(directory), "member");
   if (readRecord(nodeDir).etcdRestore.isMarked === true) return;
   const paths = etcdPaths(directory, walDir);
-  const log = isEtcdDirectory(directory) ? lastLogFile(paths) : undefined;
-  const entryIds = hasTakenOver(directory) ? [log?.last] : (log?.snapshots ?? []);
-  const isRestored = entryIds.some((entry) => entry?.term === RESTORED_TERM);
-  const writtenAt = isRestored
+  const lastWalFile = isEtcdDirectory(directory) ? lastLogFile(paths) : undefined;
+  const entryIdsToCheck = hasTakenOver(directory) ? [lastWalFile?.last] : (lastWalFile?.snapshots ?? []);
+  const isRestored = entryIdsToCheck.some((entry) => entry?.term === RESTORED_TERM);
+  const databaseMtimeMs = isRestored
     ? writeKeepingMtime(join(paths.snapshots, "db"), { offset: MARKER_OFFSET, bytes: MARKER_TEXT })
     : undefined;
   changeRecord(nodeDir, (record) => ({
     ...record,
-    etcdRestore: { ...record.etcdRestore, isMarked: true, writtenAt },
+    etcdRestore: { ...record.etcdRestore, isMarked: true, writtenAt: databaseMtimeMs },
   }));
 }

@@ -42,9 +42,7 @@ interface Dependencies {
 }
 
 /**
- * Reconciles a data directory with its subdirectory `member/`, which operators replace or remove as they
- * would for etcd. No data are deleted. Each step depends only on what is on disk, so the next start resumes
- * after a crash.
+ * Prepares a data directory for a start, after an operator may have replaced or removed its subdirectory `member/`, as one does for etcd. Data that no longer belong to `member/` are moved aside, and never deleted. Each step depends only on what is on disk, so the next start resumes after a crash.
  *
  * @throws {StorageLockedError} A running member uses the directory.
  * @throws {StoredMemberError} The operator must decide which data count.
@@ -55,21 +53,20 @@ export async function settleDirectory(
 ): Promise<void> {
   const { directory } = options;
   const memberDir = join(directory, "member");
-  const dataDir = join(directory, TAKEOVER_SUBDIRECTORY);
-  for (const candidate of [directory, dataDir]) assertNotInUse(candidate);
+  const takeoverDir = join(directory, TAKEOVER_SUBDIRECTORY);
+  for (const candidate of [directory, takeoverDir]) assertNotInUse(candidate);
   if (options.autoHeal === true && !hasTakenOver(directory)) quarantineCorruptIdentity(directory, { logger });
-  const verdict = classifyDataDirectory(options);
-  if (verdict.kind === "refused") {
-    // Remove the markers, so that an operator who moves `member/` away after this error keeps using Quorate's
-    // data.
-    if (verdict.problem.kind === "diverged") removeTakeoverMarkers(dataDir);
-    throw new StoredMemberError(describeDirectoryProblem(directory, verdict.problem));
+  const directoryVerdict = classifyDataDirectory(options);
+  if (directoryVerdict.kind === "refused") {
+    // Remove the takeover markers, which tie Quorate's data to etcd's `member/`. The operator can then resolve this error by moving `member/` away, and Quorate's data stay in use.
+    if (directoryVerdict.problem.kind === "diverged") removeTakeoverMarkers(takeoverDir);
+    throw new StoredMemberError(describeDirectoryProblem(directory, directoryVerdict.problem));
   }
-  if (verdict.kind === "ignored") quarantineIgnoredMemberDirectory(directory, { logger });
-  if (verdict.kind === "outdated")
-    await quarantineFormerData(options, DIRECTORY_CHANGE_TEXTS[verdict.change], { logger });
+  if (directoryVerdict.kind === "ignored") quarantineIgnoredMemberDirectory(directory, { logger });
+  if (directoryVerdict.kind === "outdated")
+    await quarantineFormerData(options, DIRECTORY_CHANGE_TEXTS[directoryVerdict.change], { logger });
   const wasRestoredFromQuarantine = !hasTakenOver(directory) && restoreFromQuarantine(directory, { logger });
-  // Check the directory again, because etcd may have run on the returned `member/` in the meantime.
+  // Check the directory again, because etcd may have run on `member/` while Quorate's data were quarantined.
   if (wasRestoredFromQuarantine) return settleDirectory(options, { logger });
   repairOverlaidData(join(resolveMemberDirectory(directory), "member"), logger);
   if (hasTakenOver(directory)) {
@@ -114,16 +111,16 @@ async function quarantineFormerData(
 ): Promise<void> {
   const { directory } = options;
   const memberDir = join(directory, "member");
-  const dataDir = join(directory, TAKEOVER_SUBDIRECTORY);
-  const contents = classifyMemberContents(directory);
+  const takeoverDir = join(directory, TAKEOVER_SUBDIRECTORY);
+  const memberDirContents = classifyMemberContents(directory);
   // Read the new data first: if they are unreadable, the start fails before anything is changed.
-  if (contents === "etcd") readEtcdDirectory(options);
-  const newIdentity = contents === "quorate" ? await readIdentityFromData(memberDir) : undefined;
+  if (memberDirContents === "etcd") readEtcdDirectory(options);
+  const newIdentity = memberDirContents === "quorate" ? await readIdentityFromData(memberDir) : undefined;
   const quarantinePath = nextQuarantinePath(directory);
   if (hasTakenOver(directory)) {
-    const marker = expectedTakeoverMarker(dataDir);
+    const marker = expectedTakeoverMarker(takeoverDir);
     if (marker !== undefined) removeTakeoverMarkers(memberDir, [marker]);
-    renameAndSync(directory, dataDir, quarantinePath);
+    renameAndSync(directory, takeoverDir, quarantinePath);
     logger.warn(
       `${reason}, so the former data of this member are quarantined. Delete them when you need them no more`,
       { aside: quarantinePath },
@@ -134,14 +131,12 @@ async function quarantineFormerData(
       await quarantineFormerData(options, reason, { logger });
     return;
   }
-  // If the identities match, only the anchor file (term, vote and log end) belongs to another member. The
-  // start reports that later.
+  // If the identities match, `member.json` is not outdated. Only the anchor file (term, vote and log end) then belongs to another member, and a later step of the start reports that.
   const storedIdentity = readMember(directory)!;
   if (newIdentity?.memberId === storedIdentity.memberId && newIdentity.clusterId === storedIdentity.clusterId)
     return;
-  // If `member/` holds etcd's data, `broker` is quarantined too, because a takeover keeps the broker's files
-  // in Quorate's subdirectory.
-  moveInto(quarantinePath, directory, contents === "etcd" ? ["broker", MEMBER_FILE] : [MEMBER_FILE]);
+  // If `member/` holds etcd's data, the directory `broker` is quarantined too. It is not needed here any more, because a takeover keeps the broker's files in Quorate's subdirectory.
+  moveInto(quarantinePath, directory, memberDirContents === "etcd" ? ["broker", MEMBER_FILE] : [MEMBER_FILE]);
   logger.warn(`${reason}, and the former data with it. The former identity of this member is quarantined`, {
     aside: quarantinePath,
   });
@@ -172,11 +167,7 @@ function quarantineIgnoredMemberDirectory(directory: string, { logger }: Depende
   );
 }
 
-/**
- * Moves Quorate's quarantined data back into use, if the operator has put back the etcd directory `member/`
- * from which they were converted. Putting `member/` back is meant to bring back all writes since the takeover
- * too.
- */
+/** Moves Quorate's quarantined data back into use, if the operator has put back the etcd directory `member/` from which they were converted. An operator who does that expects to get all data back, including the writes since the takeover. */
 function restoreFromQuarantine(directory: string, { logger }: Dependencies): boolean {
   const markers = listTakeoverMarkers(join(directory, "member"));
   if (markers.length === 0) return false;
@@ -185,9 +176,9 @@ function restoreFromQuarantine(directory: string, { logger }: Dependencies): boo
     .find((candidate) => markers.some((marker) => marker === expectedTakeoverMarker(candidate)));
   if (quarantinePath === undefined) return false;
   assertNotInUse(quarantinePath);
-  const dataDir = join(directory, TAKEOVER_SUBDIRECTORY);
-  if (existsSync(dataDir)) renameAndSync(directory, dataDir, nextQuarantinePath(directory));
-  renameAndSync(directory, quarantinePath, dataDir);
+  const takeoverDir = join(directory, TAKEOVER_SUBDIRECTORY);
+  if (existsSync(takeoverDir)) renameAndSync(directory, takeoverDir, nextQuarantinePath(directory));
+  renameAndSync(directory, quarantinePath, takeoverDir);
   logger.warn("an earlier member/ is back, so the data that were quarantined with it are in use again", {
     from: quarantinePath,
   });

@@ -12,8 +12,7 @@ import { hasTakenOver, isEtcdDirectory } from "@quorate/member-directory";
 import { etcdPaths } from "./etcd-directory";
 
 /**
- * Writes a stale marker into etcd's database file after Quorate has taken over the directory, because that
- * file gets no more writes. See `stale-marker.ts`.
+ * Marks etcd's database file as outdated after Quorate has taken over the directory. The file gets no more writes, so it must not be mistaken for a current backup. See `stale-marker.ts`.
  *
  * @throws The file can't be read or written.
  */
@@ -25,6 +24,7 @@ export function markStaleDatabase(directory: string): void {
     writeKeepingMtime(file.path, createStaleMarker(reader));
 }
 
+/** Returns whether, and in which way, an etcd database is outdated because Quorate has taken over from it. */
 export function stalenessAt(databasePath: string): Staleness | undefined {
   using file = new InputFile(databasePath);
   return detectStaleness(new DatabaseReader(file), file.readAt);
@@ -40,14 +40,14 @@ export function writeKeepingMtime(
   databasePath: string,
   { offset, bytes }: { readonly offset: number; readonly bytes: Uint8Array },
 ): number {
-  const file = openSync(databasePath, "r+");
+  const fileDescriptor = openSync(databasePath, "r+");
   try {
-    const { atimeMs, mtimeMs } = fstatSync(file);
-    writeSync(file, bytes, 0, bytes.length, offset);
-    futimesSync(file, atimeMs / 1000, mtimeMs / 1000);
-    fsyncSync(file);
+    const { atimeMs, mtimeMs } = fstatSync(fileDescriptor);
+    writeSync(fileDescriptor, bytes, 0, bytes.length, offset);
+    futimesSync(fileDescriptor, atimeMs / 1000, mtimeMs / 1000);
+    fsyncSync(fileDescriptor);
     return mtimeMs;
   } finally {
-    closeSync(file);
+    closeSync(fileDescriptor);
   }
 }

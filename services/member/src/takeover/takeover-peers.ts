@@ -23,9 +23,11 @@ export type PeerResponse =
     }
   /** The member's data directory is empty. */
   | { readonly kind: "empty" }
+  /** The member has not responded. */
   | { readonly kind: "none" };
 
 export interface TakeoverPeersOptions {
+  /** The id of this member. */
   readonly self: bigint;
   readonly clusterId: bigint;
   /**
@@ -37,7 +39,7 @@ export interface TakeoverPeersOptions {
   };
 }
 
-const PEER_RESPONSE = z.object({
+const PEER_RESPONSE_SCHEMA = z.object({
   state: z.string().optional(),
   takeover: z.object({ report: REPORT, agrees: z.boolean() }).optional(),
   copy: z.object({ clusterId: ID.optional() }).optional(),
@@ -47,11 +49,7 @@ const PEER_RESPONSE = z.object({
 
 const RESPONSE_TIMEOUT_MS = 500;
 
-/**
- * Carries the messages between the members of a stopped etcd cluster while they switch to Quorate. It uses
- * the NATS subjects of a cluster bootstrap, for two reasons: an initial member with an empty disk learns
- * there that data exist, and members that already run respond there.
- */
+/** Carries the messages between the members of a stopped etcd cluster while they switch to Quorate. It uses the NATS subjects on which the members of a new cluster find each other, for two reasons. An initial member with an empty disk asks on these subjects, and so learns that data exist. And members that already run as Quorate respond on them. */
 export class TakeoverPeers implements Disposable {
   readonly #subscription: Subscription;
 
@@ -61,7 +59,7 @@ export class TakeoverPeers implements Disposable {
     private readonly dependencies: { readonly transport: Transport; readonly subjects: Subjects },
   ) {
     const { self, clusterId, handleRequest } = options;
-    // Respond to every initial member, even if its message is not a Paxos ballot request.
+    // Respond even if the message is not a Paxos request. An initial member with an empty disk must learn that this member has data.
     const decodeRequest = (payload: Uint8Array) => ({ question: decodeBallotRequest(payload, clusterId) });
     this.#subscription = serveBootstrapSubject(
       dependencies,
@@ -76,8 +74,8 @@ export class TakeoverPeers implements Disposable {
           appliedIndex: report.last.index,
           hasLeader: false,
         };
-        const takeover = ballotRequest && { report: reportFields(report), agrees };
-        reply({ state: "begun", copy: dataSummary, takeover });
+        const ballotResponse = ballotRequest && { report: reportFields(report), agrees };
+        reply({ state: "begun", copy: dataSummary, takeover: ballotResponse });
       },
     );
   }
@@ -99,7 +97,7 @@ export class TakeoverPeers implements Disposable {
       this.dependencies,
       id,
       payload,
-      PEER_RESPONSE,
+      PEER_RESPONSE_SCHEMA,
       RESPONSE_TIMEOUT_MS,
     );
     if (response === undefined) return { kind: "none" };

@@ -15,10 +15,11 @@ export interface TakeoverRecord {
    * run again.
    */
   readonly etcd: EtcdEntryId;
+  /** What this member has promised and accepted in the Paxos ballot on whose etcd log to continue. */
   readonly acceptor: Acceptor;
 }
 
-const TAKEOVER_JSON = {
+const TAKEOVER_FILE_FORMAT = {
   format: 1,
   schema: z.object({ etcd: z.object({ term: z.number(), index: z.number() }), acceptor: ACCEPTOR }),
 };
@@ -32,10 +33,9 @@ const TAKEOVER_JSON = {
 export function readTakeover(dataDir: string): TakeoverRecord | undefined {
   const path = join(dataDir, TAKEOVER_FILE);
   try {
-    return readJsonFile(path, TAKEOVER_JSON);
+    return readJsonFile(path, TAKEOVER_FILE_FORMAT);
   } catch (error) {
-    // The file holds this member's Paxos state. Starting over without it could choose another member's data
-    // than before, and lose writes.
+    // The file holds this member's Paxos state, so it can't be ignored. Without it, the members could choose a different member's data than they chose before, and lose writes.
     throw new StoredMemberError(
       `${path}, which says whose data of etcd the cluster continues, can't be read: ${(error as Error).message}. Restore the file from a copy.`,
     );
@@ -45,11 +45,11 @@ export function readTakeover(dataDir: string): TakeoverRecord | undefined {
 /** Writes and syncs `takeover.json`. */
 export function writeTakeover(dataDir: string, { etcd, acceptor }: TakeoverRecord): void {
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
-  writeJsonFile(join(dataDir, TAKEOVER_FILE), TAKEOVER_JSON, { etcd, acceptor });
+  writeJsonFile(join(dataDir, TAKEOVER_FILE), TAKEOVER_FILE_FORMAT, { etcd, acceptor });
 }
 
-export function beginTakeover(dataDir: string, etcd: EtcdEntryId): TakeoverRecord {
-  const record = { etcd, acceptor: FRESH_ACCEPTOR };
+export function beginTakeover(dataDir: string, lastEtcdEntry: EtcdEntryId): TakeoverRecord {
+  const record = { etcd: lastEtcdEntry, acceptor: FRESH_ACCEPTOR };
   writeTakeover(dataDir, record);
   return record;
 }

@@ -25,9 +25,11 @@ import { TakeoverPeers, type PeerResponse } from "./takeover-peers";
 import { beginTakeover, readTakeover, writeTakeover, type TakeoverRecord } from "./takeover-record";
 
 export interface TakeoverOptions {
+  /** The name of this member. */
   readonly name: string;
   /** Name of the cluster. */
   readonly cluster: string;
+  /** The data that the stopped etcd has left. */
   readonly directory: EtcdDirectory;
   /** Quorate's directory inside the directory of etcd. */
   readonly dataDir: string;
@@ -56,10 +58,7 @@ export interface TakeoverDependencies {
    * @throws {OtherClusterNameError} The other members use another cluster name.
    */
   readonly checkName?: () => void;
-  /**
-   * Opens a second broker connection, whose responses only members can read. The connection may stay open
-   * after the takeover.
-   */
+  /** Opens a second broker connection, with the role of a raft-node. Only members can read the responses to its requests. The connection may stay open after the takeover. */
   readonly connectAsNode: () => Promise<HandoverDependencies>;
   /**
    * Stores the member's identity on disk. If `hasData` is true, the member must never again start without its
@@ -71,7 +70,7 @@ export interface TakeoverDependencies {
 }
 
 type Connection = Awaited<ReturnType<TakeoverDependencies["connect"]>>;
-interface FollowerContext {
+interface FollowerTakeoverContext {
   readonly conversion: Conversion;
   readonly handovers: HandoverService;
 }
@@ -81,34 +80,25 @@ type ResponsesByMember = ReadonlyMap<bigint, PeerResponse>;
  * The pause between two rounds of requests to the other members. It is short, because clients aren't served
  * until the takeover ends.
  */
-const PEER_POLL_MS = 40;
+const PEER_POLL_INTERVAL_MS = 40;
 /**
  * How long the member whose data were chosen offers the end of its etcd log (the handover) to the others.
  * Members that start later get a snapshot instead.
  */
-const HANDOVER_SERVE_MS = 3_600_000;
-/**
- * The maximum number of etcd WAL files that the chosen member reads to serve a lagging member. The chosen
- * member handles no other requests while it reads.
- */
-const HANDOVER_FILES_MAX = 3;
-/**
- * How long a member keeps asking a running cluster for the end of the chosen etcd log (the handover). The
- * broker of the member that has this log may connect seconds later than the other brokers.
- */
+const HANDOVER_OFFER_DURATION_MS = 3_600_000;
+/** The maximum number of etcd WAL files that a member reads in order to send a lagging member the missing log entries. There is a limit because the member handles no other requests while it reads. */
+const HANDOVER_WAL_FILES_MAX = 3;
+/** How long a member keeps asking a running cluster for the end of the chosen etcd log (the handover). The member with this log may not be reachable at first, because its broker may connect seconds later than the other brokers. */
 const HANDOVER_WAIT_MS = 15_000;
 const HANDOVER_POLL_MS = 200;
-/**
- * The maximum number of failed requests for the handover. A request counts only if the members that were
- * asked are reachable.
- */
+/** The maximum number of failed requests for the end of the chosen etcd log (the handover). A request counts only if the members that were asked are reachable. */
 const HANDOVER_ATTEMPTS = 3;
 /**
  * How long a member waits for the same condition before it logs a warning. Short waits are normal, because
  * members rarely start at the same moment.
  */
-const WAIT_LOG_DELAY_MS = 5000;
-const WAIT_LOG_INTERVAL_MS = 30_000;
+const WAIT_WARNING_DELAY_MS = 5000;
+const WAIT_WARNING_REPEAT_MS = 30_000;
 
 /**
  * Runs a member's first start on a data directory that etcd has left. Each member converts its etcd database.
@@ -121,8 +111,9 @@ const WAIT_LOG_INTERVAL_MS = 30_000;
 export class Takeover {
   readonly #etcdDirectory: EtcdDirectory;
   readonly #directoryId: string;
+  /** The revision of etcd's data. Only set if they were restored from a snapshot, and no etcd has served them since. */
   readonly #restoredRevision: number | undefined;
-  #record: TakeoverRecord;
+  #takeoverRecord: TakeoverRecord;
   /**
    * The message that says what this member is waiting for, and the time at which that message is logged next.
    */
@@ -137,7 +128,7 @@ export class Takeover {
     this.#restoredRevision = isUnusedRestore(directory)
       ? directory.withStore(({ revision }) => revision)
       : undefined;
-    this.#record = readTakeover(dataDir) ?? beginTakeover(dataDir, directory.last);
+    this.#takeoverRecord = readTakeover(dataDir) ?? beginTakeover(dataDir, directory.last);
     // This member has already run as Quorate, but its Raft log is missing. Its remaining state may be the
     // only copy, and converting etcd's data again would overwrite that state.
     if (readRecord(nodeDir).membership.state === "active") throw this.#lostDataError();
@@ -154,12 +145,12 @@ export class Takeover {
       return void (await this.#runAsSource(conversion));
     }
     const { clock } = this.dependencies;
-    await using stack = new AsyncDisposableStack();
+    await using cleanupStack = new AsyncDisposableStack();
     const [connection, nodeConnection] = await Promise.all([
       this.dependencies.connect(),
       this.dependencies.connectAsNode(),
     ]);
-    const handoverService = stack.use(new HandoverService({ memberId, clusterId }, nodeConnection));
+    const handoverService = cleanupStack.use(new HandoverService({ memberId, clusterId }, nodeConnection));
     using peers = new TakeoverPeers(
       { self: memberId, clusterId, handleRequest: (request) => this.#handleRequest(request) },
       connection,
@@ -179,22 +170,21 @@ export class Takeover {
       const choice = this.#sourceChoice;
       if (choice?.source === memberId) {
         handoverService.serve(await this.#runAsSource(conversion));
-        const resources = stack.move();
-        return void clock.setTimer(HANDOVER_SERVE_MS, () => void resources.disposeAsync());
+        const resources = cleanupStack.move();
+        return void clock.setTimer(HANDOVER_OFFER_DURATION_MS, () => void resources.disposeAsync());
       }
       if (this.#sourceChoice === undefined) this.dependencies.checkName?.();
-      // If this member took part in choosing the source with its current data directory, it has never run as
-      // Quorate. So it needn't wait until the source member is running.
+      // The choice of the source records the data directory id of each member that voted. If this member's id still matches, the member has never run as Quorate. So it needn't wait until the source member is running.
       const tookPartInChoice = choice?.directories.get(memberId) === this.#directoryId;
       if (tookPartInChoice && (await handoverService.isReady(choice.source)))
         return await this.#runAsFollower(choice.source, { conversion, handovers: handoverService });
       this.#logWaiting(responses);
-      await pause(PEER_POLL_MS, clock);
+      await pause(PEER_POLL_INTERVAL_MS, clock);
     }
   }
 
   get #sourceChoice(): SourceChoice | undefined {
-    return this.#record.acceptor.chosen;
+    return this.#takeoverRecord.acceptor.chosen;
   }
 
   get #ownReport(): TakeoverReport {
@@ -204,28 +194,28 @@ export class Takeover {
       directoryId: this.#directoryId,
       last,
       voters,
-      acceptor: this.#record.acceptor,
+      acceptor: this.#takeoverRecord.acceptor,
       restoredRevision: this.#restoredRevision,
       cluster: this.options.cluster,
     };
   }
 
   #handleRequest(request: BallotRequest): { readonly report: TakeoverReport; readonly agrees: boolean } {
-    const { acceptor, agrees } = handleBallotRequest(this.#record.acceptor, request);
-    this.#saveRecord({ ...this.#record, acceptor });
+    const { acceptor, agrees } = handleBallotRequest(this.#takeoverRecord.acceptor, request);
+    this.#saveRecord({ ...this.#takeoverRecord, acceptor });
     return { report: this.#ownReport, agrees };
   }
 
   #saveChoice(chosen: SourceChoice): void {
-    this.#saveRecord({ ...this.#record, acceptor: { ...this.#record.acceptor, chosen } });
+    this.#saveRecord({ ...this.#takeoverRecord, acceptor: { ...this.#takeoverRecord.acceptor, chosen } });
     const { cluster = this.options.cluster } = chosen;
     if (cluster !== this.options.cluster) throw new OtherClusterNameError(cluster);
   }
 
   #saveRecord(record: TakeoverRecord): void {
-    if (record.acceptor === this.#record.acceptor) return;
+    if (record.acceptor === this.#takeoverRecord.acceptor) return;
     writeTakeover(this.options.dataDir, record);
-    this.#record = record;
+    this.#takeoverRecord = record;
   }
 
   /**
@@ -237,14 +227,13 @@ export class Takeover {
   ): Promise<void> {
     const reports = [this.#ownReport, ...extractReports(responses)];
     if (areFromDifferentSnapshots(reports)) return;
-    const { memberId: source } = this.#etcdDirectory;
-    // A restored member may choose itself if all other members have empty disks. No other member has data,
-    // and a fresh restore has no later writes that a majority would be needed to find.
+    const { memberId: ownMemberId } = this.#etcdDirectory;
+    // A member that was restored from a snapshot may choose itself if all other members have empty disks. It needs no majority, because a fresh restore has no later writes that another member could hold.
     if (this.#restoredRevision !== undefined && responses.values().every(({ kind }) => kind === "empty"))
-      return this.#saveChoice({ source, directories: new Map([[source, this.#directoryId]]) });
+      return this.#saveChoice({ source: ownMemberId, directories: new Map([[ownMemberId, this.#directoryId]]) });
     const existingChoice = reports.find(({ acceptor }) => acceptor.chosen !== undefined)?.acceptor.chosen;
     if (existingChoice !== undefined) return this.#saveChoice(existingChoice);
-    const choice = await proposeSource(source, reports, async (request) => {
+    const choice = await proposeSource(ownMemberId, reports, async (request) => {
       const ownResponse = this.#handleRequest(request);
       return ownResponse.agrees
         ? [ownResponse.report, ...extractReports(await broadcast(request), true)]
@@ -280,8 +269,7 @@ export class Takeover {
     if (recordedDirectoryId !== undefined && recordedDirectoryId !== this.#directoryId)
       throw this.#lostDataError();
     if (recordedDirectoryId !== undefined) return true;
-    // This member was down when the others chose the source. Only the running cluster knows whether this
-    // member has run since then, and the cluster may need this member's vote to elect a leader.
+    // This member was down when the others chose whose data to continue. Only the running cluster knows whether this member has run since then. If the cluster has no leader, it may be waiting for this member's vote, so the running members' own reports are used instead.
     const runningIds = runningMembers.map(({ id }) => id);
     const memberList =
       (await cluster.confirmedMembers()) ??
@@ -309,7 +297,7 @@ export class Takeover {
     const state = await conversion.finishAsSource();
     await this.#initializeRaftNode(state, directories);
     const entriesAfter: ServedSourceState["entriesAfter"] = (index) => {
-      const log = directory.logAfter(index, HANDOVER_FILES_MAX);
+      const log = directory.logAfter(index, HANDOVER_WAL_FILES_MAX);
       return log?.changes(log.entriesAfter(index));
     };
     return { hash: state.hash, rows: state.rows, directories, entriesAfter };
@@ -325,11 +313,11 @@ export class Takeover {
     handovers: HandoverService,
   ): Promise<bigint | undefined> {
     const { clock } = this.dependencies;
-    const candidates = this.#sourceChoice === undefined ? otherMemberIds : [this.#sourceChoice.source];
+    const possibleSourceIds = this.#sourceChoice === undefined ? otherMemberIds : [this.#sourceChoice.source];
     let failedAttempts = 0;
     for (const deadline = clock.now() + HANDOVER_WAIT_MS; ; await pause(HANDOVER_POLL_MS, clock)) {
-      const responses = [...(await peers.broadcast(candidates, { kind: "report" })).values()];
-      const readyChecks = candidates.map(async (id) =>
+      const responses = [...(await peers.broadcast(possibleSourceIds, { kind: "report" })).values()];
+      const readyChecks = possibleSourceIds.map(async (id) =>
         (await handovers.isReady(id)) ? id : Promise.reject(new Error()),
       );
       const source = await Promise.any(readyChecks).catch(() => undefined);
@@ -344,11 +332,11 @@ export class Takeover {
    * Starts from this member's own converted data if they match the source member's state. Otherwise starts
    * without data.
    */
-  async #runAsFollower(source: bigint | undefined, context: FollowerContext): Promise<void> {
+  async #runAsFollower(sourceMemberId: bigint | undefined, context: FollowerTakeoverContext): Promise<void> {
     const ownCopyOrReason =
-      source === undefined
+      sourceMemberId === undefined
         ? "the member with the newest data offers them no more"
-        : await this.#completeOwnCopy(source, context).catch((error: unknown) => {
+        : await this.#completeOwnCopy(sourceMemberId, context).catch((error: unknown) => {
             if (error instanceof StoredMemberError) throw error;
             return messageOf(error);
           });
@@ -366,22 +354,22 @@ export class Takeover {
    * unusable, returns the reason as a string.
    */
   async #completeOwnCopy(
-    source: bigint,
-    { conversion, handovers }: FollowerContext,
+    sourceMemberId: bigint,
+    { conversion, handovers }: FollowerTakeoverContext,
   ): Promise<{ readonly state: ConvertedState; readonly directories: SourceChoice["directories"] } | string> {
-    const handover = await handovers.fetch(source, await conversion.awaitCopiedIndex());
+    const handover = await handovers.fetch(sourceMemberId, await conversion.awaitCopiedIndex());
     if (typeof handover === "string") return handover;
     const state = await conversion.finishFromHandover(handover);
     if (state === undefined && this.#restoredRevision !== undefined)
       throw new StoredMemberError(
-        `Cannot start ${this.options.name}: it was restored from another snapshot than ${this.#nameOf(source)}, whose cluster runs. Its own has ` +
+        `Cannot start ${this.options.name}: it was restored from another snapshot than ${this.#nameOf(sourceMemberId)}, whose cluster runs. Its own has ` +
           `revision ${this.#restoredRevision}. ${remedyText({ kind: "choose-restore" })}`,
       );
-    if (state === undefined) return `their hash differs from that of ${this.#nameOf(source)}`;
+    if (state === undefined) return `their hash differs from that of ${this.#nameOf(sourceMemberId)}`;
     if (!state.membership.members.some(({ id }) => id === this.#etcdDirectory.memberId))
-      return `${this.#nameOf(source)} doesn't know this member`;
+      return `${this.#nameOf(sourceMemberId)} doesn't know this member`;
     this.dependencies.logger.info(
-      `this member uses its own copy, whose hash is that of ${this.#nameOf(source)}`,
+      `this member uses its own copy, whose hash is that of ${this.#nameOf(sourceMemberId)}`,
       {
         entries: handover.entries.length,
       },
@@ -428,12 +416,12 @@ export class Takeover {
 
   #logWaiting(responses: ResponsesByMember): void {
     const { clock, logger } = this.dependencies;
-    const text = this.#describeWait(responses);
+    const waitDescription = this.#describeWait(responses);
     const now = clock.now();
-    if (text !== this.#waitWarning.text) this.#waitWarning = { text, logAt: now + WAIT_LOG_DELAY_MS };
+    if (waitDescription !== this.#waitWarning.text) this.#waitWarning = { text: waitDescription, logAt: now + WAIT_WARNING_DELAY_MS };
     if (now < this.#waitWarning.logAt) return;
-    this.#waitWarning.logAt = now + WAIT_LOG_INTERVAL_MS;
-    logger.warn(text);
+    this.#waitWarning.logAt = now + WAIT_WARNING_REPEAT_MS;
+    logger.warn(waitDescription);
   }
 
   #describeWait(responses: ResponsesByMember): string {

@@ -5,9 +5,9 @@ const DEFAULT_BYTES_PER_SECOND = 32 * 1024 * 1024;
  * The fraction of all CPUs that copying etcd's data may use. A busy etcd then keeps more than 90% of its
  * performance.
  */
-const CPU_FRACTION = 0.06;
+const CPU_FRACTION_MAX = 0.06;
 /** etcd counts as idle if its consistent index stays the same for so long. */
-const IDLE_MS = 2000;
+const ETCD_IDLE_AFTER_MS = 2000;
 /**
  * The maximum CPU time that is charged to one copy step. The cap keeps process startup and other unrelated
  * work from causing long pauses.
@@ -20,6 +20,7 @@ export interface ThrottleOptions {
    * writing.
    */
   readonly bytesPerSecond: number | undefined;
+  /** The number of CPUs of this machine. */
   readonly processors: number;
 }
 
@@ -30,6 +31,7 @@ export class Throttle {
   readonly #pacer: BytePacer;
   #lastCpuTimeMs: number;
   #lastConsistentIndex: number | undefined;
+  /** The time until which etcd counts as busy, because it has written recently. */
   #etcdBusyUntil = 0;
 
   constructor(
@@ -49,10 +51,10 @@ export class Throttle {
     const { bytesPerSecond, processors } = this.options;
     const now = this.dependencies.now();
     const cpuTimeMs = this.dependencies.cpuTimeMs();
-    if (step.index !== (this.#lastConsistentIndex ?? step.index)) this.#etcdBusyUntil = now + IDLE_MS;
+    if (step.index !== (this.#lastConsistentIndex ?? step.index)) this.#etcdBusyUntil = now + ETCD_IDLE_AFTER_MS;
     const usedCpuMs = Math.min(cpuTimeMs - this.#lastCpuTimeMs, STEP_CPU_MS_MAX);
     const limitsCpu = bytesPerSecond === undefined && now < this.#etcdBusyUntil && !step.isUrgent;
-    this.#pacer.charge(step.bytes, now, limitsCpu ? usedCpuMs / (CPU_FRACTION * processors) : 0);
+    this.#pacer.charge(step.bytes, now, limitsCpu ? usedCpuMs / (CPU_FRACTION_MAX * processors) : 0);
     this.#lastConsistentIndex = step.index;
     this.#lastCpuTimeMs = cpuTimeMs;
     return this.#pacer.waitMs(now);

@@ -9,13 +9,13 @@ export interface StoredNode {
   readonly Children: Readonly<Record<string, StoredNode>> | null;
 }
 
-interface Node {
+interface V2Node {
   value: string;
   modifiedIndex: number;
   /** In milliseconds since 1970. */
   expiresAt: number;
   /** The child nodes of a directory, by name. `undefined` for a key. */
-  readonly children: Map<string, Node> | undefined;
+  readonly children: Map<string, V2Node> | undefined;
 }
 
 /**
@@ -36,26 +36,24 @@ export class V2Store {
    * The v2 store's index, which rises with each change. `prevIndex` conditions and the names of POSTed keys
    * refer to this index.
    */
-  #index = 0;
+  #storeIndex = 0;
+  /** No key expires before this time, in milliseconds since 1970. */
   #nextExpiry = Infinity;
 
   load(root: StoredNode, index: number): void {
     this.#root = fromStoredNode(root);
-    this.#index = index;
+    this.#storeIndex = index;
     this.#nextExpiry = 0;
   }
 
-  /**
-   * Advances the store's index for the changes that etcd makes without a v2 request, when the membership
-   * changes.
-   */
-  count(changes: number): void {
-    this.#index += changes;
+  /** Advances the store's index by this number of changes. etcd also changes its v2 store when the membership changes, without a v2 request in the log. */
+  count(changeCount: number): void {
+    this.#storeIndex += changeCount;
   }
 
   /** The paths of the clients' keys that have not expired at `now`, in milliseconds since 1970. */
   clientKeys(now: number): string[] {
-    const listKeyPaths = (path: string, node: Node | undefined): string[] => {
+    const listKeyPaths = (path: string, node: V2Node | undefined): string[] => {
       if (node === undefined || node.expiresAt <= now) return [];
       if (node.children === undefined) return [path];
       return [...node.children].flatMap(([name, child]) => listKeyPaths(`${path}/${name}`, child));
@@ -67,70 +65,67 @@ export class V2Store {
     const { method, path } = request;
     if (method === "SYNC") return this.#expire(request.time);
     const pathSegments = path.split("/").filter((name) => name !== "");
-    if (method === "POST") pathSegments.push(`${this.#index + 1}`.padStart(POST_KEY_NAME_DIGITS, "0"));
+    if (method === "POST") pathSegments.push(`${this.#storeIndex + 1}`.padStart(POST_KEY_NAME_DIGITS, "0"));
     // The directories at the top are read-only.
     if (pathSegments.length < 2) return;
     const hasSucceeded =
       method === "DELETE"
         ? this.#delete(pathSegments, request)
         : (method === "PUT" || method === "POST") && this.#put(pathSegments, request);
-    if (hasSucceeded) this.#index++;
+    if (hasSucceeded) this.#storeIndex++;
   }
 
   #put(pathSegments: readonly string[], request: V2Request): boolean {
     const { prevExists, isRefresh, isDirectory, expiresAt = Infinity } = request;
-    const existing = this.#find(pathSegments);
-    const value = isRefresh && existing !== undefined ? existing.value : request.value;
-    const updatedFields = { value, modifiedIndex: this.#index + 1, expiresAt };
+    const existingNode = this.#find(pathSegments);
+    const value = isRefresh && existingNode !== undefined ? existingNode.value : request.value;
+    const updatedFields = { value, modifiedIndex: this.#storeIndex + 1, expiresAt };
     this.#nextExpiry = Math.min(this.#nextExpiry, expiresAt);
     if (prevExists === true || (prevExists === undefined && hasCondition(request))) {
-      if (existing === undefined || !meetsCondition(existing, request)) return false;
-      if (existing.children !== undefined && request.value !== "") return false;
-      Object.assign(existing, updatedFields);
+      if (existingNode === undefined || !meetsCondition(existingNode, request)) return false;
+      if (existingNode.children !== undefined && request.value !== "") return false;
+      Object.assign(existingNode, updatedFields);
       return true;
     }
     const isRefused =
-      existing === undefined
+      existingNode === undefined
         ? isRefresh && prevExists === undefined
-        : prevExists === false || existing.children !== undefined;
+        : prevExists === false || existingNode.children !== undefined;
     if (isRefused) return false;
-    let parent = this.#root.children;
+    let parentChildren = this.#root.children;
     for (const name of pathSegments.slice(0, -1)) {
-      if (parent?.has(name) === false) parent.set(name, createDirectoryNode());
-      parent = parent?.get(name)!.children;
+      if (parentChildren?.has(name) === false) parentChildren.set(name, createDirectoryNode());
+      parentChildren = parentChildren?.get(name)!.children;
     }
-    parent?.set(pathSegments.at(-1)!, { ...updatedFields, children: isDirectory ? new Map() : undefined });
-    return parent !== undefined;
+    parentChildren?.set(pathSegments.at(-1)!, { ...updatedFields, children: isDirectory ? new Map() : undefined });
+    return parentChildren !== undefined;
   }
 
   #delete(pathSegments: readonly string[], request: V2Request): boolean {
-    const existing = this.#find(pathSegments);
-    if (existing === undefined || !meetsCondition(existing, request)) return false;
+    const existingNode = this.#find(pathSegments);
+    if (existingNode === undefined || !meetsCondition(existingNode, request)) return false;
     const { isRecursive, isDirectory } = request;
-    if (existing.children !== undefined && !isRecursive && (!isDirectory || existing.children.size > 0))
+    if (existingNode.children !== undefined && !isRecursive && (!isDirectory || existingNode.children.size > 0))
       return false;
     return this.#find(pathSegments.slice(0, -1))!.children!.delete(pathSegments.at(-1)!);
   }
 
-  /**
-   * Deletes the keys that have expired by `time`. etcd's leader logs a SYNC request twice a second, so the
-   * tree is walked only if a key is due to expire.
-   */
-  #expire(time: number): void {
-    if (time < this.#nextExpiry) return;
+  /** Deletes the keys that have expired. etcd's leader triggers this twice a second, with a SYNC request in the log. To keep that cheap, the tree is walked only if a key is due to expire. */
+  #expire(nowMs: number): void {
+    if (nowMs < this.#nextExpiry) return;
     this.#nextExpiry = Infinity;
-    const expireChildren = ({ children }: Node, parentExpiresAt: number): void => {
+    const expireChildren = ({ children }: V2Node, parentExpiresAt: number): void => {
       for (const [name, child] of children ?? []) {
         expireChildren(child, Math.min(parentExpiresAt, child.expiresAt));
-        if (child.expiresAt > time) this.#nextExpiry = Math.min(this.#nextExpiry, child.expiresAt);
-        else if (child.expiresAt < parentExpiresAt && children!.delete(name)) this.#index++;
+        if (child.expiresAt > nowMs) this.#nextExpiry = Math.min(this.#nextExpiry, child.expiresAt);
+        else if (child.expiresAt < parentExpiresAt && children!.delete(name)) this.#storeIndex++;
       }
     };
     expireChildren(this.#root, Infinity);
   }
 
-  #find(pathSegments: readonly string[]): Node | undefined {
-    return pathSegments.reduce<Node | undefined>((node, name) => node?.children?.get(name), this.#root);
+  #find(pathSegments: readonly string[]): V2Node | undefined {
+    return pathSegments.reduce<V2Node | undefined>((node, name) => node?.children?.get(name), this.#root);
   }
 }
 
@@ -138,13 +133,13 @@ function hasCondition({ prevValue, prevIndex }: V2Request): boolean {
   return prevValue !== "" || prevIndex !== 0;
 }
 
-function meetsCondition({ value, modifiedIndex, children }: Node, request: V2Request): boolean {
+function meetsCondition({ value, modifiedIndex, children }: V2Node, request: V2Request): boolean {
   if (!hasCondition(request)) return true;
   const { prevValue, prevIndex } = request;
   return children === undefined && ["", value].includes(prevValue) && [0, modifiedIndex].includes(prevIndex);
 }
 
-function createDirectoryNode(): Node {
+function createDirectoryNode(): V2Node {
   return { value: "", modifiedIndex: 0, expiresAt: Infinity, children: new Map() };
 }
 
@@ -153,10 +148,10 @@ function fromStoredNode({
   ModifiedIndex: modifiedIndex = 0,
   ExpireTime = "",
   Children,
-}: StoredNode): Node {
+}: StoredNode): V2Node {
   // For a node that never expires, etcd stores Go's zero time, which is in the year 1.
-  const time = Date.parse(ExpireTime);
+  const expireTimeMs = Date.parse(ExpireTime);
   const children =
     Children && new Map(Object.entries(Children).map(([name, child]) => [name, fromStoredNode(child)]));
-  return { value, modifiedIndex, expiresAt: time > 0 ? time : Infinity, children: children ?? undefined };
+  return { value, modifiedIndex, expiresAt: expireTimeMs > 0 ? expireTimeMs : Infinity, children: children ?? undefined };
 }

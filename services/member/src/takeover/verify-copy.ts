@@ -26,7 +26,8 @@ export async function verifyCopy(
   { database, loader, progress: { revision }, afterStep }: HistoryCopy,
   etcdHash: EtcdHash | undefined,
 ): Promise<"overtaken" | "rows" | "hash"> {
-  let hash = crc32c(utf8("key"));
+  let computedHashKv = crc32c(utf8("key"));
+  /** The sum of the hashes of all current key versions in etcd's database. The copy keeps the same sum. */
   let versionHashSum = 0;
   for (let nextRevision = { main: 0, sub: 0 }, fraction = 0; fraction < 1;) {
     const rows: EtcdChange[] = [];
@@ -41,18 +42,18 @@ export async function verifyCopy(
       }
       return 1;
     });
-    const versions = loader.versionsOf(rows.map(({ stored }) => stored.key));
+    const copiedVersions = loader.versionsOf(rows.map(({ stored }) => stored.key));
     for (const [index, row] of rows.entries()) {
       const change = changeOf(row);
-      const version = versions[index];
+      const copiedVersion = copiedVersions[index];
       const isCurrent =
-        change?.kind === "put" && version?.modRevision === row.main && version.version === change.kv.version;
+        change?.kind === "put" && copiedVersion?.modRevision === row.main && copiedVersion.version === change.kv.version;
       if (isCurrent) versionHashSum = (versionHashSum + hashOfVersion(change.kv)) >>> 0;
       // `snapshot restore --bump-revision` writes a revision without a key. etcd's HashKV treats that row as
       // a key, so the hashes can't be compared.
       if (change === undefined) etcdHash = undefined;
       if (etcdHash !== undefined && (isCurrent || row.main > etcdHash.compactRevision))
-        hash = crc32c(row.row.value, crc32c(row.row.key, hash));
+        computedHashKv = crc32c(row.row.value, crc32c(row.row.key, computedHashKv));
     }
     await afterStep({ phase: "verifying", bytes, fraction });
   }
@@ -62,9 +63,9 @@ export async function verifyCopy(
     throw new UnusableCopyError("their keys differ from those in etcd's database");
   if (etcdHash === undefined || Math.max(compactRevision, 0) !== Math.max(etcdHash.compactRevision, 0))
     return "rows";
-  if (hash !== etcdHash.hash)
+  if (computedHashKv !== etcdHash.hash)
     throw new UnusableCopyError(
-      `their hash at revision ${revision} is ${hash}, and etcd's HashKV is ${etcdHash.hash}`,
+      `their hash at revision ${revision} is ${computedHashKv}, and etcd's HashKV is ${etcdHash.hash}`,
     );
   return "hash";
 }

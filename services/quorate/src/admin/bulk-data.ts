@@ -5,7 +5,7 @@ import { enforceMemoryLimit, MEMORY_SETTINGS, tuneV8 } from "@quorate/memory";
  * defaults, such a command would spend most of its time in garbage collection.
  */
 export function tuneForBulkData(): void {
-  const limit = MEMORY_SETTINGS.memoryLimit.schema.safeParse(process.env["QUORATE_MEMORY_LIMIT"]).data;
-  enforceMemoryLimit(limit);
-  tuneV8(limit);
+  const memoryLimit = MEMORY_SETTINGS.memoryLimit.schema.safeParse(process.env["QUORATE_MEMORY_LIMIT"]).data;
+  enforceMemoryLimit(memoryLimit);
+  tuneV8(memoryLimit);
 }

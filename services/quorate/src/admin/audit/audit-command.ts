@@ -14,7 +14,7 @@ import { parseSinceFlag } from "../inspect/inspection-flags";
 import { textLine } from "../../output/output-format";
 import { wholeNumber } from "../../terminal/whole-number";
 
-interface Flags extends Omit<OutputFlags, "key"> {
+interface AuditFlags extends Omit<OutputFlags, "key"> {
   readonly key?: Uint8Array;
   readonly prefix?: Uint8Array;
   readonly user?: string;
@@ -50,27 +50,26 @@ export function auditCommand(): Command {
     .option("--json", "print the entries as they are in the log")
     .option("--file <files...>", "read these audit logs on this machine, with the files FILE.1, FILE.2, …")
     .addOption(new Option("--endpoints <urls>").hideHelp())
-    .action(async (flags: Flags) => {
+    .action(async (flags: AuditFlags) => {
       if (flags.endpoints !== undefined)
         throw usageError(
           "Client addresses don't serve audit logs. Give --nats-url, or --file on a member's machine.",
         );
       const query = toQuery(flags, Date.now());
-      const { entries, grants, warnings } = await withAuditSource(flags, (source) =>
+      const { entries, grants: grantsByLeaseId, warnings } = await withAuditSource(flags, (source) =>
         findEntries(query, source),
       );
       const isJson = flags.json === true || flags.writeOut === "json";
-      const lines = entries.map((entry) => (isJson ? JSON.stringify(entry) : entryLine(entry, grants)));
+      const lines = entries.map((entry) => (isJson ? JSON.stringify(entry) : entryLine(entry, grantsByLeaseId)));
       for (const line of lines) process.stdout.write(textLine(line));
       if (entries.length === 0 && !isJson) process.stderr.write("No entry fits.\n");
       for (const warning of new Set(warnings)) process.stderr.write(textLine(`warning: ${warning}.`));
     });
 }
 
-async function withAuditSource<T>(flags: Flags, action: (source: AuditSource) => Promise<T>): Promise<T> {
+async function withAuditSource<T>(flags: AuditFlags, action: (source: AuditSource) => Promise<T>): Promise<T> {
   if (flags.file !== undefined) return await action(fileSource(flags.file.map((path) => resolve(path))));
-  // In this command, --user and --key filter the audit entries and aren't login flags. The broker
-  // authenticates the administrator by a secret.
+  // In this command, --user and --key filter the audit entries, so they must not be passed on as login flags. The command logs in to the broker with the administrator's secret instead.
   const { user: _user, key: _key, ...connectionFlags } = flags;
   await using connection = await BrokerConnection.open(connectionFlags);
   const { transport, subjects, denied } = connection;
@@ -83,7 +82,7 @@ async function withAuditSource<T>(flags: Flags, action: (source: AuditSource) =>
  *
  * @throws {CommandError} A flag is invalid.
  */
-function toQuery({ key, prefix, user, operation, denied, since, limit }: Flags, now: number): AuditQuery {
+function toQuery({ key, prefix, user, operation, denied, since, limit }: AuditFlags, now: number): AuditQuery {
   return {
     ...(key !== undefined && { key: keyText(key) }),
     ...(prefix !== undefined && { prefix: keyText(prefix) }),

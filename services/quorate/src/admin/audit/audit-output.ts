@@ -16,14 +16,14 @@ const PAST_TENSE_BY_ACTION: Readonly<Record<AuditedKey["do"], string>> = {
 };
 
 /** Formats an entry as one readable line: time, gateway, caller, operation and outcome. */
-export function entryLine(entry: AuditEntry, grants: ReadonlyMap<string, AuditEntry>): string {
+export function entryLine(entry: AuditEntry, grantsByLeaseId: ReadonlyMap<string, AuditEntry>): string {
   const { time, gateway, operation, within, revision, outcome, error, trace } = entry;
-  const name = within === undefined ? operation : `${operation} (${within})`;
+  const operationText = within === undefined ? operation : `${operation} (${within})`;
   const parts = [
     time,
     gateway,
-    callerText(entry, grants),
-    name,
+    callerText(entry, grantsByLeaseId),
+    operationText,
     ...detailTexts(entry),
     ...(outcome === "ok" ? [] : [`${outcome.toUpperCase()}: ${error ?? ""}`]),
     ...(revision === undefined ? [] : [`revision ${revision}`]),
@@ -32,13 +32,10 @@ export function entryLine(entry: AuditEntry, grants: ReadonlyMap<string, AuditEn
   return parts.filter((part) => part !== "").join("  ");
 }
 
-/**
- * Describes who made the audited request. A lease expiry has no caller, so the client that was granted the
- * lease is named instead.
- */
-function callerText(entry: AuditEntry, grants: ReadonlyMap<string, AuditEntry>): string {
+/** Describes who made the audited request. A lease expiry has no caller, so the text names the client that requested the lease instead. */
+function callerText(entry: AuditEntry, grantsByLeaseId: ReadonlyMap<string, AuditEntry>): string {
   if (entry.operation === "LeaseExpired") {
-    const grant = grants.get(entry.lease ?? "");
+    const grant = grantsByLeaseId.get(entry.lease ?? "");
     return grant === undefined
       ? "nobody renewed the lease"
       : `nobody renewed the lease of ${identityText(grant)}`;
@@ -47,8 +44,8 @@ function callerText(entry: AuditEntry, grants: ReadonlyMap<string, AuditEntry>):
 }
 
 function identityText({ user, service, address }: AuditEntry): string {
-  const origin = service === undefined ? address : `${address} (service ${service})`;
-  return [user, origin].filter((part) => part !== undefined).join(" at ");
+  const addressText = service === undefined ? address : `${address} (service ${service})`;
+  return [user, addressText].filter((part) => part !== undefined).join(" at ");
 }
 
 function detailTexts({ keys = [], lease, details = {} }: AuditEntry): string[] {

@@ -26,19 +26,19 @@ export async function findEntries(query: AuditQuery, source: AuditSource): Promi
   // Search by key only, and apply the other filters afterwards. The entry that attached a key to its lease
   // may be from another user, or from before `--since`.
   const keyFilter = { ...(key !== undefined && { key }), ...(prefix !== undefined && { prefix }) };
-  const keyResult = await source({ ...keyFilter, limit: KEY_HISTORY_ENTRIES_MAX });
-  const leases = attachedLeases(keyResult.entries);
-  const leaseResult =
+  const keySearchResult = await source({ ...keyFilter, limit: KEY_HISTORY_ENTRIES_MAX });
+  const leases = attachedLeases(keySearchResult.entries);
+  const leaseSearchResult =
     leases.length === 0 ? undefined : await source({ leases, limit: KEY_HISTORY_ENTRIES_MAX });
-  const leaseDeletions = findLeaseDeletions(keyResult.entries, leaseResult?.entries ?? []);
-  const entries = [...keyResult.entries, ...leaseDeletions].filter(entryMatcher(query));
+  const leaseDeletions = findLeaseDeletions(keySearchResult.entries, leaseSearchResult?.entries ?? []);
+  const entries = [...keySearchResult.entries, ...leaseDeletions].filter(entryMatcher(query));
   const expiredLeases = new Set(
     entries.flatMap(({ operation, lease }) => (operation === "LeaseExpired" ? (lease ?? []) : [])),
   );
-  const grants = (leaseResult?.entries ?? []).filter(
+  const expiredLeaseGrants = (leaseSearchResult?.entries ?? []).filter(
     ({ operation, lease }) => operation === "LeaseGrant" && expiredLeases.has(lease ?? ""),
   );
-  return toResult([...entries, ...grants], query, [...keyResult.warnings, ...(leaseResult?.warnings ?? [])]);
+  return toResult([...entries, ...expiredLeaseGrants], query, [...keySearchResult.warnings, ...(leaseSearchResult?.warnings ?? [])]);
 }
 
 function toResult(
@@ -47,10 +47,10 @@ function toResult(
   warnings: readonly string[],
 ): AuditQueryResult {
   const sorted = [...entries].sort((a, b) => (a.time < b.time ? -1 : a.time > b.time ? 1 : a.n - b.n));
-  const grants = new Map(
+  const grantsByLeaseId = new Map(
     sorted.flatMap((entry) =>
       entry.operation === "LeaseGrant" && entry.lease !== undefined ? [[entry.lease, entry] as const] : [],
     ),
   );
-  return { entries: sorted.slice(-limit), grants, warnings };
+  return { entries: sorted.slice(-limit), grants: grantsByLeaseId, warnings };
 }

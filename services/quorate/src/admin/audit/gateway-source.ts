@@ -27,8 +27,10 @@ export function gatewaySource(dependencies: GatewaySourceDependencies): AuditSou
 }
 
 /** A gateway that has announced that it is searching its audit log. */
-interface Responder {
+interface SearchingGateway {
+  /** The name of the gateway. */
   readonly gateway: string;
+  /** The name of the member that the gateway is part of. `undefined` for a standalone gateway. */
   readonly member: string | undefined;
   receivedLines: number;
   isDone: boolean;
@@ -39,15 +41,16 @@ interface Responder {
  * timed out.
  */
 class GatewaySearch {
-  readonly #responders = new Map<string, Responder>();
+  readonly #searchingGateways = new Map<string, SearchingGateway>();
   /** All members that any responding gateway knows of. */
   readonly #knownMembers = new Set<string>();
   readonly #entries: AuditEntry[] = [];
   readonly #warnings: string[] = [];
-  readonly #result = Promise.withResolvers<FoundEntries>();
+  readonly #resultResolvers = Promise.withResolvers<FoundEntries>();
   readonly #clock: Clock;
+  /** True once the search has stopped waiting for more gateways to announce that they are searching. */
   #hasAnnouncePhaseEnded = false;
-  #timer: Timer;
+  #timeoutTimer: Timer;
 
   constructor(query: AuditQuery, dependencies: GatewaySourceDependencies) {
     const { transport, subjects, newInbox, clock = systemClock } = dependencies;
@@ -57,25 +60,25 @@ class GatewaySearch {
       this.#receive(JSON.parse(decodeUtf8(payload)) as AuditMessage),
     );
     transport.publish(subjects.auditSearch, utf8(JSON.stringify(query)), { reply: inbox });
-    this.#timer = clock.setTimer(ANNOUNCE_TIMEOUT_MS, () => this.#endAnnouncePhase());
+    this.#timeoutTimer = clock.setTimer(ANNOUNCE_TIMEOUT_MS, () => this.#endAnnouncePhase());
     const unsubscribe = (): void => subscription.unsubscribe();
-    this.#result.promise.then(unsubscribe, unsubscribe);
+    this.#resultResolvers.promise.then(unsubscribe, unsubscribe);
   }
 
   get result(): Promise<FoundEntries> {
-    return this.#result.promise;
+    return this.#resultResolvers.promise;
   }
 
   #receive(message: AuditMessage): void {
     const { from } = message;
     if (message.kind === "searching") {
       const { gateway, member, members } = message;
-      this.#responders.set(from, { gateway, member, receivedLines: 0, isDone: false });
+      this.#searchingGateways.set(from, { gateway, member, receivedLines: 0, isDone: false });
       for (const name of members) this.#knownMembers.add(name);
       if (!this.#hasAnnouncePhaseEnded && this.#unresponsiveMembers.length === 0) this.#endAnnouncePhase();
       return;
     }
-    const responder = this.#responders.get(from);
+    const responder = this.#searchingGateways.get(from);
     if (responder === undefined) return;
     const { gateway } = responder;
     switch (message.kind) {
@@ -103,7 +106,7 @@ class GatewaySearch {
    * because the responses then don't show which members are missing.
    */
   get #unresponsiveMembers(): readonly string[] {
-    const responders = [...this.#responders.values()];
+    const responders = [...this.#searchingGateways.values()];
     const respondingMembers = new Set(responders.map(({ member }) => member));
     return respondingMembers.has(undefined)
       ? []
@@ -111,26 +114,26 @@ class GatewaySearch {
   }
 
   #endAnnouncePhase(): void {
-    this.#timer.cancel();
+    this.#timeoutTimer.cancel();
     this.#hasAnnouncePhaseEnded = true;
-    if (this.#responders.size === 0) {
+    if (this.#searchingGateways.size === 0) {
       const reason = "No gateway with an audit log answers. Members write one with --audit-log FILE.";
-      return this.#result.reject(new CommandError(reason));
+      return this.#resultResolvers.reject(new CommandError(reason));
     }
     for (const member of this.#unresponsiveMembers)
       this.#warnings.push(`member ${member} did not answer: it is down, or writes no audit log`);
-    this.#timer = this.#clock.setTimer(SEARCH_TIMEOUT_MS, () => this.#onSearchTimeout());
+    this.#timeoutTimer = this.#clock.setTimer(SEARCH_TIMEOUT_MS, () => this.#onSearchTimeout());
     this.#endIfComplete();
   }
 
   #endIfComplete(): void {
-    if (!this.#hasAnnouncePhaseEnded || [...this.#responders.values()].some(({ isDone }) => !isDone)) return;
-    this.#timer.cancel();
-    this.#result.resolve({ entries: this.#entries, warnings: this.#warnings });
+    if (!this.#hasAnnouncePhaseEnded || [...this.#searchingGateways.values()].some(({ isDone }) => !isDone)) return;
+    this.#timeoutTimer.cancel();
+    this.#resultResolvers.resolve({ entries: this.#entries, warnings: this.#warnings });
   }
 
   #onSearchTimeout(): void {
-    for (const responder of this.#responders.values()) {
+    for (const responder of this.#searchingGateways.values()) {
       if (!responder.isDone) this.#warnings.push(`${responder.gateway} did not finish its search`);
       responder.isDone = true;
     }

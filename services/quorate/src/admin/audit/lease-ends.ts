@@ -47,7 +47,7 @@ export function findLeaseDeletions(
 class LeaseAttachments {
   readonly #leaseByKey = new Map<string, string>();
   readonly #keysByLease = new Map<string, Set<string>>();
-  /** All keys in byte order, so that a range deletion visits only the keys in its range. */
+  /** All keys in byte order, so that a range deletion visits only the keys in its range. `key` is the text from the audit log, and `start` has the key's bytes as a binary string, for comparisons. */
   readonly #sortedKeys: readonly { readonly key: string; readonly start: string }[];
   /**
    * One flag for each of `#sortedKeys`: 1 if the key is attached to a lease now. Flags are cheaper than a
@@ -107,11 +107,11 @@ class LeaseAttachments {
 
   /** Returns the index of the first entry in `#sortedKeys` that is greater than or equal to `key`. */
   #lowerBound(key: string): number {
-    const start = binaryString(parseKeyText(key));
+    const binaryKey = binaryString(parseKeyText(key));
     let low = 0;
     for (let high = this.#sortedKeys.length; low < high;) {
       const middle = (low + high) >>> 1;
-      if (this.#sortedKeys[middle]!.start < start) low = middle + 1;
+      if (this.#sortedKeys[middle]!.start < binaryKey) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -125,9 +125,9 @@ class LeaseAttachments {
 function deduplicate(leaseEndEntries: readonly AuditEntry[]): readonly AuditEntry[] {
   const earliestById = new Map<string, AuditEntry>();
   for (const entry of leaseEndEntries) {
-    const id = `${entry.operation} ${entry.lease} ${entry.revision}`;
-    const earlier = earliestById.get(id);
-    if (earlier === undefined || entry.time < earlier.time) earliestById.set(id, entry);
+    const leaseEndId = `${entry.operation} ${entry.lease} ${entry.revision}`;
+    const earlier = earliestById.get(leaseEndId);
+    if (earlier === undefined || entry.time < earlier.time) earliestById.set(leaseEndId, entry);
   }
   return [...earliestById.values()];
 }

@@ -34,26 +34,25 @@ function listCommand(): Command {
     .action((flags: StoreFlags) =>
       withBackupErrors(async () => {
         const isJson = wantsJson(flags);
-        const { contents, remembered: rememberedBackups } = await withRepository(
+        const { contents: targetContents, remembered: rememberedBackups } = await withRepository(
           flags,
           async (repository, clusterBackupInfo) => ({
             ...clusterBackupInfo,
             contents: await repository.list(() => false),
           }),
         );
-        const missingBackups = findMissingBackup(contents, rememberedBackups);
-        if (missingBackups !== undefined) process.stderr.write(textLine(`${missingBackups.why}.`));
-        const { histories, problems } = contents;
+        const missingBackupProblem = findMissingBackup(targetContents, rememberedBackups);
+        if (missingBackupProblem !== undefined) process.stderr.write(textLine(`${missingBackupProblem.why}.`));
+        const { histories, problems } = targetContents;
         for (const { error } of problems) process.stderr.write(textLine(error.message));
         for (const warning of histories.flatMap(({ ownBackups }) => clockJumpWarnings(ownBackups)))
           process.stderr.write(textLine(warning));
-        process.stdout.write(renderBackups(contents, Date.now(), isJson));
+        process.stdout.write(renderBackups(targetContents, Date.now(), isJson));
         if (histories.length > 1 && !isJson) process.stderr.write(`${historyTable(histories)}\n`);
-        // A listed backup may still be intact if this user may not read its data, or if the data are
-        // archived. So that error alone doesn't make the command fail.
-        const isListed = (id: string): boolean => contents.manifests.some((manifest) => manifest.id === id);
+        // The error "backup-unreadable" alone doesn't make the command fail, if the backup is listed. Such a backup may still be intact: this user may just lack permission to read its data, or the data may be archived.
+        const isListed = (id: string): boolean => targetContents.manifests.some((manifest) => manifest.id === id);
         if (
-          missingBackups !== undefined ||
+          missingBackupProblem !== undefined ||
           problems.some(({ id, error }) => error.code !== "backup-unreadable" || !isListed(id))
         )
           process.exitCode = 1;

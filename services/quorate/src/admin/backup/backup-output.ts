@@ -69,8 +69,8 @@ export function renderStatus(status: AgentStatus, now: number, isJson: boolean):
   if (isJson) return jsonLine(JSON.parse(JSON.stringify(status)) as JsonObject);
   const { active, standby, target, running, late, lastSuccessAt, lastFailure, last, next, lagMs } = status;
   const { unconfirmed, lastVerification, histories, unusable } = status;
-  const formatTime = (time: number | undefined): string =>
-    time === undefined ? "never" : `${secondText(time)} (${ageText(now - time)})`;
+  const formatTime = (timeMs: number | undefined): string =>
+    timeMs === undefined ? "never" : `${secondText(timeMs)} (${ageText(now - timeMs)})`;
   return table(
     ["FIELD", "VALUE"],
     [
@@ -137,9 +137,9 @@ function backupJson(manifest: Manifest, chainLink: BackupLink<Manifest> | undefi
   };
 }
 
-function ageText(ms: number): string {
-  const text = roundedDuration(Math.abs(ms));
-  return ms < 0 ? `in ${text}` : `${text} ago`;
+function ageText(ageMs: number): string {
+  const text = roundedDuration(Math.abs(ageMs));
+  return ageMs < 0 ? `in ${text}` : `${text} ago`;
 }
 
 function roundedDuration(ms: number): string {

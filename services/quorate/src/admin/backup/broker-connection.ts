@@ -15,15 +15,14 @@ import { withDiscoveredLogin } from "../../connection/connection";
 import { BrokerDenialGuard } from "../../connection/broker-denial-guard";
 import { brokerError } from "../../connection/unreachable-broker";
 
-/**
- * The longest wait for the next progress message of a running backup. Hashing a large store takes minutes.
- */
+/** The longest wait for the next progress message of a running backup. The wait is long because hashing a large store takes minutes. */
 const PROGRESS_TIMEOUT_MS = 330_000;
 
 /** The backup that `quorate backup now` requests. */
 export interface BackupNowRequest {
+  /** True for a full backup, and false for an incremental backup. */
   readonly full: boolean;
-  /** Makes the backup even if earlier backups have disappeared from the backup target. */
+  /** If true, the backup is made even if earlier backups have disappeared from the backup target. */
   readonly beginAnew?: true | undefined;
   /**
    * The rate limit for reading from the member. May be `Infinity`. Default: the rate of scheduled backups.
@@ -46,6 +45,7 @@ export class BrokerConnection implements AsyncDisposable {
     /** Fails a pending request as soon as the broker reports that this user lacks the permission for it. */
     readonly denied: BrokerDenialGuard,
     readonly subjects: Subjects,
+    /** The NATS subject on which this connection receives the progress of a requested backup. */
     private readonly inbox: string,
     private readonly timeoutMs: number,
   ) {}
@@ -58,19 +58,19 @@ export class BrokerConnection implements AsyncDisposable {
    */
   static async open(connectionFlags: ConnectionFlags, role: BrokerRole = "admin"): Promise<BrokerConnection> {
     const address = await resolveClusterAddress(connectionFlags, role === "backup" ? "backup" : "admin");
-    const denied = new BrokerDenialGuard();
+    const denialGuard = new BrokerDenialGuard();
     try {
       return await withDiscoveredLogin(address, async ({ servers, cluster, timeoutMs, flags }) => {
-        const name = parseClusterName(cluster);
+        const clusterName = parseClusterName(cluster);
         const { login, ...access } = brokerAccess({ ...flags, natsUrl: servers.split(",") });
-        const { inboxPrefix, acceptsReply } = brokerUserOptions(name, { roles: [role], user: login });
+        const { inboxPrefix, acceptsReply } = brokerUserOptions(clusterName, { roles: [role], user: login });
         const transport = await connectWithRetry(
           { ...access, inboxPrefix, acceptsReply, name: "quorate-cli" },
-          { waitMs: 0, logger: { warn: (_message, fields) => reportIfDenied(denied, fields) } },
+          { waitMs: 0, logger: { warn: (_message, fields) => reportIfDenied(denialGuard, fields) } },
           { clock: systemClock },
         );
         const inbox = `${inboxPrefix}.${randomBytes(8).toString("hex")}.r.0`;
-        return new BrokerConnection(transport, cluster, denied, new Subjects(name), inbox, timeoutMs);
+        return new BrokerConnection(transport, cluster, denialGuard, new Subjects(clusterName), inbox, timeoutMs);
       });
     } catch (cause) {
       throw brokerError(address, cause);
@@ -111,7 +111,7 @@ export class BrokerConnection implements AsyncDisposable {
     { full, beginAnew, bytesPerSecond }: BackupNowRequest,
     onProgress: (notice: BackupNotice) => void,
   ): Promise<BackupNotice> {
-    // Fails at once if no agent is active.
+    // Ask for the agent's status first. That request fails at once if no agent is active.
     const { bytesPerSecondMax = Infinity } = await this.status("--target");
     if ((bytesPerSecond ?? 0) > bytesPerSecondMax)
       printWarning(
@@ -159,9 +159,9 @@ export class BrokerConnection implements AsyncDisposable {
  * notices, such as a reconnect, are ignored.
  */
 function reportIfDenied(
-  deniedRequest: BrokerDenialGuard,
+  denialGuard: BrokerDenialGuard,
   logFields: Readonly<Record<string, unknown>> | undefined,
 ): void {
   const notice = logFields?.["notice"] as TransportNotice | undefined;
-  if (notice?.kind === "permission-denied") deniedRequest.reportDenied(notice.subject);
+  if (notice?.kind === "permission-denied") denialGuard.reportDenied(notice.subject);
 }

@@ -20,9 +20,9 @@ export interface FoundTarget extends BackupAccess {
 }
 
 /**
- * Finds where the selected cluster stores its backups. Asks the active backup agent first, and falls back to
- * the settings that `quorate init` installed. If root runs the command on a member's machine, the process
- * switches to the member's OS user, because the caller will open the backup files.
+ * Finds where the selected cluster stores its backups. Asks the active backup agent first, and falls back to the settings that `quorate init` installed.
+ *
+ * If root runs the command on a member's machine, the process switches to the member's OS user. The caller then opens the backup files as that user.
  *
  * @throws {CommandError} No agent responds, and no backup target is configured.
  */
@@ -55,9 +55,9 @@ async function findMemberUser(flags: ConnectionFlags): Promise<Owner | undefined
   const credentialsPath = address?.flags.brokerCredentials;
   if (credentialsPath !== undefined && /(?:^|\/)broker\/(?:admin|backup)\.nkey$/.test(credentialsPath))
     return ownerOf(credentialsPath);
-  const member = readableMember();
+  const localMember = readableMember();
   const cluster = installation?.cluster ?? (address?.isDevelopment === false ? address.cluster : undefined);
-  return member?.cluster === cluster ? member?.owner : undefined;
+  return localMember?.cluster === cluster ? localMember?.owner : undefined;
 }
 
 /** Returns the backup target of the active agent, or `undefined` if no agent responds. */
@@ -76,11 +76,7 @@ async function queryAgentTarget(flags: ConnectionFlags): Promise<FoundTarget> {
   return { ...accessOfAgent(status, findInstallation(flags)?.backups), cluster: connection.cluster, status };
 }
 
-/**
- * Returns the address, key file and S3 credentials for opening the backup agent's target from this machine.
- * The agent reports paths on its own machine. If a reported file doesn't exist here, the file that `quorate
- * init` installed is used.
- */
+/** Returns the address, key file and S3 credentials for opening the backup agent's target from this machine. The agent reports the paths that these files have on its own machine. If such a file doesn't exist on this machine, the file that `quorate init` installed is used instead. */
 export function accessOfAgent(status: AgentStatus, installedAccess: BackupAccess | undefined): BackupAccess {
   const { encryptionKeyFile: keyFile, s3Files, last } = status;
   const existsLocally = (path: string | undefined): boolean => path !== undefined && existsSync(path);

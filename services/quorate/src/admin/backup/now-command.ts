@@ -21,7 +21,7 @@ const CLEANUP_TIMEOUT_MS = 3000;
 
 /** Builds `quorate backup now`, which makes a backup through the agent or in this process. */
 export function nowCommand(): Command {
-  interface Flags extends OutputFlags {
+  interface BackupNowFlags extends OutputFlags {
     readonly full?: boolean;
     readonly beginAnew?: true;
     readonly rate?: string;
@@ -46,7 +46,7 @@ export function nowCommand(): Command {
       "--unencrypted",
       "with --target: store the backup in a new target in S3 without an encryption key",
     )
-    .action((flags: Flags) =>
+    .action((flags: BackupNowFlags) =>
       withBackupErrors(async () => {
         const isJson = wantsJson(flags);
         const { target, full = false, beginAnew } = flags;
@@ -60,7 +60,7 @@ export function nowCommand(): Command {
           target === undefined ? "admin" : "backup",
         );
         const progressBar = new ProgressBar(process.stderr);
-        const onProgress = (step: BackupNotice): void => showProgress(progressBar, step);
+        const onProgress = (notice: BackupNotice): void => showProgress(progressBar, notice);
         const pendingBackup =
           target === undefined
             ? backUpByAgent(connection, { full, beginAnew, bytesPerSecond }, onProgress)
@@ -76,23 +76,23 @@ export function nowCommand(): Command {
                 },
                 onProgress,
               );
-        const notice = await pendingBackup.finally(() => progressBar.end());
-        if (notice.kind === "failed") throw new CommandError(`The backup failed: ${notice.reason}.`);
-        if ("hasLeader" in notice) {
+        const backupOutcome = await pendingBackup.finally(() => progressBar.end());
+        if (backupOutcome.kind === "failed") throw new CommandError(`The backup failed: ${backupOutcome.reason}.`);
+        if ("hasLeader" in backupOutcome) {
           const storedStateText =
-            notice.kind === "made"
-              ? `What the members that answer have is stored in ${summaryText(notice.backup)}`
-              : `The members that answer have nothing after ${summaryText(notice.since)}`;
+            backupOutcome.kind === "made"
+              ? `What the members that answer have is stored in ${summaryText(backupOutcome.backup)}`
+              : `The members that answer have nothing after ${summaryText(backupOutcome.since)}`;
           throw new CommandError(
             `The backups may lack acknowledged writes: no quorum answers, or its members lag. ${storedStateText}. \`${commandName()} doctor\` shows what the cluster lacks.`,
           );
         }
         if (isJson)
-          return void process.stdout.write(jsonLine(JSON.parse(JSON.stringify(notice)) as JsonObject));
-        if (notice.kind === "made")
-          process.stdout.write(textLine(`Backed up: ${summaryText(notice.backup)}`));
-        if (notice.kind === "nothing-new")
-          process.stdout.write(textLine(`Nothing has changed since ${summaryText(notice.since)}`));
+          return void process.stdout.write(jsonLine(JSON.parse(JSON.stringify(backupOutcome)) as JsonObject));
+        if (backupOutcome.kind === "made")
+          process.stdout.write(textLine(`Backed up: ${summaryText(backupOutcome.backup)}`));
+        if (backupOutcome.kind === "nothing-new")
+          process.stdout.write(textLine(`Nothing has changed since ${summaryText(backupOutcome.since)}`));
       }),
     );
 }
@@ -128,16 +128,15 @@ async function backUpInProcess(
   },
   onProgress: (notice: BackupNotice) => void,
 ): Promise<BackupNotice> {
-  const key = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
-  using _settings = await useS3Settings(target);
+  const encryptionKey = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
+  using _s3Settings = await useS3Settings(target);
   const location = await locateBlobStore(target, { create: true, warn: printWarning });
   await using store = await location.open();
   tuneForBulkData();
   const abortController = new AbortController();
   const abortBackup = (): void => {
     abortController.abort();
-    // A hanging blob store must not delay the exit. Any leftover blobs are not a valid backup, and are
-    // garbage-collected later.
+    // Close the blob store after a timeout, so that a hanging store doesn't delay the exit. Blobs that are left behind don't count as a backup, and are garbage-collected later.
     setTimeout(() => void store[Symbol.asyncDispose](), CLEANUP_TIMEOUT_MS).unref();
   };
   process.once("SIGINT", abortBackup);
@@ -145,7 +144,7 @@ async function backUpInProcess(
   const pendingBackup = makeBackup(
     {
       cluster,
-      key,
+      key: encryptionKey,
       isUnencrypted,
       target: location.address,
       kind: full ? "full" : "incremental",
@@ -165,7 +164,7 @@ async function backUpInProcess(
 
 function showProgress(bar: ProgressBar, notice: BackupNotice): void {
   if (notice.kind !== "progress") return;
-  const activeLabel = notice.phase === "write" ? "written" : "read back";
-  const phaseLabel = notice.phase === "wait" ? "waiting" : activeLabel;
+  const readOrWriteLabel = notice.phase === "write" ? "written" : "read back";
+  const phaseLabel = notice.phase === "wait" ? "waiting" : readOrWriteLabel;
   bar.show(`${sizeText(notice.bytes)} ${phaseLabel}`, notice.share ?? 0);
 }

@@ -32,10 +32,7 @@ interface PruneFlags extends StoreFlags, Partial<Record<`keep${Capitalize<keyof 
   readonly yes?: boolean;
 }
 
-/**
- * `quorate backup prune`: removes backups that no backup agent removes by itself. The command writes nothing,
- * so it also works if the backup target is full.
- */
+/** Builds `quorate backup prune`, which removes backups that no backup agent removes by itself. The command only deletes, so it also works if the backup target is full. */
 export function pruneCommand(): Command {
   const command = storeCommand("prune")
     .description("remove the backups of other histories, or old backups; shows its plan first")
@@ -79,8 +76,8 @@ async function prune(
     throw new CommandError(`There are no backups${problems.length > 0 ? " that can be read" : ""}.`);
   process.stderr.write(`${historyTable(histories)}\n`);
   const backupsToRemove = planRemoval(contents, policy, flags);
-  const ids = backupsToRemove.map(({ id }) => id);
-  process.stdout.write(isJson ? jsonLine({ remove: ids }) : planText(contents, backupsToRemove));
+  const plannedIds = backupsToRemove.map(({ id }) => id);
+  process.stdout.write(isJson ? jsonLine({ remove: plannedIds }) : planText(contents, backupsToRemove));
   for (const { id, isReplaced } of histories)
     if (!isReplaced && flags.removeHistory?.includes(id) === true)
       printWarning(
@@ -91,7 +88,7 @@ async function prune(
   // Plan the removal again. While the prompt was open, an agent may have made an incremental backup on top of
   // one of these backups, or a backup that should stay may have been lost.
   const confirmedBackups = planRemoval(await repository.list(() => false), policy, flags).filter(({ id }) =>
-    ids.includes(id),
+    plannedIds.includes(id),
   );
   const progress = new ProgressLine(process.stderr, "backups");
   for (const backup of confirmedBackups.toReversed()) {
@@ -147,8 +144,8 @@ function chooseHistoryForRetention(
   { history }: PruneFlags,
 ): History<Manifest> {
   if (history !== undefined) return requireHistory(remainingHistories, history);
-  const [currentHistory, ...others] = remainingHistories.filter(({ isReplaced }) => !isReplaced);
-  if (currentHistory !== undefined && others.length === 0) return currentHistory;
+  const [currentHistory, ...otherCurrentHistories] = remainingHistories.filter(({ isReplaced }) => !isReplaced);
+  if (currentHistory !== undefined && otherCurrentHistories.length === 0) return currentHistory;
   throw usageError("--keep-* applies to one history. Choose one of those above with --history.");
 }
 
@@ -174,20 +171,20 @@ function parseRetentionPolicy(flags: PruneFlags): RetentionPolicy | undefined {
     keepWeekly: weekly,
     keepMonthly: monthly,
   } = flags;
-  const overrides = Object.entries({ last, hourly, daily, weekly, monthly }).flatMap(([name, text]) => {
+  const givenKeepCounts = Object.entries({ last, hourly, daily, weekly, monthly }).flatMap(([name, text]) => {
     if (text === undefined) return [];
     if (!/^\d{1,9}$/.test(text)) throw usageError(`--keep-${name} needs a whole number, not "${text}"`);
     return [[name, Number(text)] as const];
   });
-  return overrides.length === 0 ? undefined : { ...RETENTION_DEFAULT, ...Object.fromEntries(overrides) };
+  return givenKeepCounts.length === 0 ? undefined : { ...RETENTION_DEFAULT, ...Object.fromEntries(givenKeepCounts) };
 }
 
 function planText({ histories }: TargetContents, backupsToRemove: readonly Manifest[]): string {
   if (backupsToRemove.length === 0)
     return "Nothing is to be removed: each backup is kept, or another one needs it. If the target is full, it needs more space.\n";
-  const removed = new Set(backupsToRemove);
+  const removalSet = new Set(backupsToRemove);
   const lines = histories.flatMap(({ id, ownBackups }) => {
-    const toRemove = ownBackups.filter((backup) => removed.has(backup));
+    const toRemove = ownBackups.filter((backup) => removalSet.has(backup));
     if (toRemove.length === 0) return [];
     const timeSpanText = `${secondText(toRemove[0]!.createdAt)} to ${secondText(toRemove.at(-1)!.createdAt)}`;
     const heading = `Of the history ${id}, remove ${countAndSizeText(toRemove)} from ${timeSpanText}, and keep ${ownBackups.length - toRemove.length}:`;

@@ -23,10 +23,12 @@ import { filterByCluster, findRememberedBackups } from "../restore/remembered-ba
 import { useS3Settings } from "../../connection/s3-settings";
 
 export interface StoreFlags extends OutputFlags {
+  /** The address of the backup target: a directory or an S3 URL. */
   readonly from?: string;
   readonly encryptionKeyFile?: string;
 }
 
+/** Creates a backup subcommand with the flags that locate and decrypt the backups. */
 export function storeCommand(name: string): Command {
   return clusterCommand(name)
     .option("--from <url>", "store of the backups; default: the store of the active agent")
@@ -52,32 +54,30 @@ export async function withRepository<T>(
   flags: StoreFlags,
   action: (repository: BackupRepository, clusterBackupInfo: ClusterBackupInfo) => Promise<T>,
 ): Promise<T> {
-  const target = flags.from === undefined ? await findTargetOrSuggestFrom(flags) : undefined;
-  const { from = target!.target, encryptionKeyFile = target?.encryptionKeyFile } = flags;
-  const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
-  using _settings = await useS3Settings(from, target?.s3Files);
-  if (target !== undefined && isAbsolute(from) && !existsSync(from))
+  const discoveredTarget = flags.from === undefined ? await findTargetOrSuggestFrom(flags) : undefined;
+  const { from = discoveredTarget!.target, encryptionKeyFile = discoveredTarget?.encryptionKeyFile } = flags;
+  const encryptionKey = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
+  using _s3Settings = await useS3Settings(from, discoveredTarget?.s3Files);
+  if (discoveredTarget !== undefined && isAbsolute(from) && !existsSync(from))
     throw new CommandError(
       `The backups are in ${from} on the agent's machine, and this machine has no such directory. Mount the share, run the command there, or give --from.`,
     );
   await using store = await openBlobStore(from, { warn: printWarning });
-  const cluster = target?.cluster ?? (await resolveClusterName(store, flags));
-  const repository = new BackupRepository({ cluster, key }, { store });
-  // With --from, a running cluster is queried only if the flags or admin/env.sh name that cluster. A broker
-  // that happens to run on this machine may belong to another cluster.
+  const cluster = discoveredTarget?.cluster ?? (await resolveClusterName(store, flags));
+  const repository = new BackupRepository({ cluster, key: encryptionKey }, { store });
+  // With --from, a running cluster is asked about its backups only if the flags or `admin/env.sh` (from `quorate init`) name that cluster. A broker that happens to run on this machine may belong to another cluster.
   const isClusterNamed = flags.dataDir !== undefined || findInstallation(flags) !== undefined;
-  const agentTarget = target ?? (isClusterNamed ? await activeAgentTarget(flags) : undefined);
+  const agentTarget = discoveredTarget ?? (isClusterNamed ? await activeAgentTarget(flags) : undefined);
   const rememberedBackups = await findRememberedBackups(
-    { target: from, s3Files: target?.s3Files },
+    { target: from, s3Files: discoveredTarget?.s3Files },
     flags.dataDir,
     agentTarget,
   );
   const ownBackups = filterByCluster(rememberedBackups, cluster);
-  // Trust only the history id from a running agent, whose records are the only ones with `createdAt`. The
-  // history that a stopped member has recorded may have been replaced since.
+  // Take the id of the cluster's backup history only from a running agent. The id that a stopped member has recorded may be outdated. Only the records of a running agent have `createdAt`.
   const reportedByAgent = ownBackups.find(({ createdAt }) => createdAt !== undefined);
-  const history = target?.status?.histories?.own ?? reportedByAgent?.history;
-  return await action(repository, { remembered: ownBackups, history });
+  const historyId = discoveredTarget?.status?.histories?.own ?? reportedByAgent?.history;
+  return await action(repository, { remembered: ownBackups, history: historyId });
 }
 
 /**

@@ -24,7 +24,9 @@ import { type ClusterBackupInfo } from "./target-access";
 export class UnusableBackupsError extends CommandError {}
 
 export interface VerifyFlags {
+  /** If true, all backups are checked for corruption, not only those that the restore needs. */
   readonly all?: boolean;
+  /** The id of the backup history (the backups of one cluster) to verify. */
   readonly history?: string;
   readonly scratchDirectory?: string;
 }
@@ -46,14 +48,14 @@ export async function verify(
   }: VerifyFlags,
 ): Promise<Manifest> {
   if (all) await verifyAllChecksums(repository);
-  const choice = {
+  const backupChoice = {
     remembered: clusterBackupInfo.remembered,
     ...(history !== undefined && { history }),
     ...(id !== undefined && { backup: id }),
   };
-  const args = process.argv.slice(2).filter((arg) => arg !== "--all" && arg !== id);
-  const restorePoint = await findRestorePoint(repository, choice, ({ point }) =>
-    rewriteCommandLine(args, [], [point.id]),
+  const argsWithoutBackupChoice = process.argv.slice(2).filter((arg) => arg !== "--all" && arg !== id);
+  const restorePoint = await findRestorePoint(repository, backupChoice, ({ point }) =>
+    rewriteCommandLine(argsWithoutBackupChoice, [], [point.id]),
   );
   tuneForBulkData();
   const { point } = await restorePoint.read(async (plan, state): Promise<RestorePlan> => {
@@ -63,7 +65,7 @@ export async function verify(
   });
   for (const backup of all ? [] : point.chain) process.stdout.write(intactLine(backup));
   process.stdout.write(textLine(`Revision ${point.revision} can be restored.`));
-  // A backup that is encrypted with a former key isn't corrupt, and is kept on purpose.
+  // The error "backup-key" is no corruption. Such a backup is encrypted with a key that is no longer in use, and is kept on purpose.
   const corruptionProblems = restorePoint.problems().filter(({ error }) => error.code !== "backup-key");
   if (id === undefined && corruptionProblems.length > 0)
     throw unusableBackupsError(corruptionProblems.length);
@@ -116,7 +118,7 @@ async function verifyAllChecksums(repository: BackupRepository): Promise<void> {
         );
       } else process.stdout.write(intactLine(manifest));
     } catch (error) {
-      // The backup agent has just merged this backup into another backup, and checked both during the merge.
+      // The backup is gone because the backup agent has just merged it into another backup. The agent checked both during the merge, so it can be skipped.
       if (error instanceof BackupRemovedError) continue;
       if (!isExpectedBackupError(error)) throw error;
       unusableBackups.add(manifest);

@@ -13,16 +13,21 @@ import { inboxTokenForKey, inboxTokenForUser } from "@quorate/transport-nats";
 import { usageError } from "../../terminal/command-error";
 
 export interface AccountFlags {
+  /** The NATS account of the cluster. */
   readonly account?: string;
+  /** Applications in other NATS accounts, as a list of `ACCOUNT=USER`. */
   readonly importers?: string;
+  /** If true, clients without credentials are accepted as applications. */
   readonly anyClient?: boolean;
 }
 
+/** A file that `quorate broker-config` writes. */
 export interface WrittenFile {
   readonly name: string;
   readonly text: string;
   /** The instruction that tells the operator what to do with the file. */
   readonly instruction: string;
+  /** If true, only the file's owner may read it. */
   readonly isSecret?: boolean;
 }
 
@@ -42,14 +47,14 @@ export function importingAccounts({ account, importers, anyClient }: AccountFlag
   if (!ACCOUNT_NAME_PATTERN.test(account))
     throw usageError(`--account "${account}" is not 1 to 64 letters, digits, _ and -.`);
   if (anyClient === true) throw usageError("--any-client is for brokers without accounts.");
-  const users = (importers?.split(",") ?? []).map((entry) => {
-    const [, name = "", user = ""] = /^([^=]*)=([^\s:]{1,64})$/.exec(entry) ?? [];
-    if (!ACCOUNT_NAME_PATTERN.test(name)) throw usageError(`--importers "${entry}" is not ACCOUNT=USER.`);
-    if (name === account)
-      throw usageError(`--importers: ${name} is the cluster's own account. Its applications are --clients.`);
-    return { name, login: USER_NKEY_PATTERN.test(user) ? inboxTokenForKey(user) : inboxTokenForUser(user) };
+  const importingUsers = (importers?.split(",") ?? []).map((entry) => {
+    const [, accountName = "", user = ""] = /^([^=]*)=([^\s:]{1,64})$/.exec(entry) ?? [];
+    if (!ACCOUNT_NAME_PATTERN.test(accountName)) throw usageError(`--importers "${entry}" is not ACCOUNT=USER.`);
+    if (accountName === account)
+      throw usageError(`--importers: ${accountName} is the cluster's own account. Its applications are --clients.`);
+    return { name: accountName, login: USER_NKEY_PATTERN.test(user) ? inboxTokenForKey(user) : inboxTokenForUser(user) };
   });
-  return [...Map.groupBy(users, ({ name }) => name)].map(([name, accountUsers]) => ({
+  return [...Map.groupBy(importingUsers, ({ name }) => name)].map(([name, accountUsers]) => ({
     name,
     inboxTokens: accountUsers.map(({ login }) => login),
   }));

@@ -47,17 +47,19 @@ import {
   type Rights,
 } from "./written-rights";
 
-interface Flags extends Partial<Record<UserKind["flag"], string>>, AccountFlags {
+interface BrokerConfigFlags extends Partial<Record<UserKind["flag"], string>>, AccountFlags {
   readonly cluster: string;
+  /** The output directory. */
   readonly out: string;
+  /** Which user receives the events of which keys, as a list of `NAME=PREFIX`. */
   readonly events?: string;
   readonly operatorMode?: boolean;
   readonly ownOperator?: boolean;
-  /** Set only by `quorate init`: members with `--nats-clients` also accept the administrators. */
+  /** If true, members with `--nats-clients` accept the administrators as well as the applications. Only `quorate init` sets this. */
   readonly admitsAdmins?: boolean;
 }
 
-interface User extends PlannedLogin {
+interface BrokerUser extends PlannedLogin {
   /** The path of the user's credentials file. */
   readonly secret: string;
   /** The subject token in the names of this user's inboxes. */
@@ -67,8 +69,9 @@ interface User extends PlannedLogin {
 /** All users and accounts that get access to the cluster. */
 interface BrokerAccessPlan {
   readonly cluster: ClusterName;
-  readonly users: readonly User[];
+  readonly users: readonly BrokerUser[];
   readonly accounts: readonly ImportingAccount[];
+  /** The key prefixes whose events clients without credentials may receive. `undefined` means all events. */
   readonly anonymousEventPrefixes: readonly Uint8Array[] | undefined;
 }
 
@@ -144,7 +147,7 @@ export function brokerConfigCommand(): Command {
       (value: string, earlier: string | undefined) =>
         value === "all" || earlier === "all" ? value : repeatedList(value, earlier),
     )
-    .action((flags: Flags) => {
+    .action((flags: BrokerConfigFlags) => {
       process.stdout.write(writeBrokerConfig(flags, (line) => void process.stderr.write(`${line}\n`)));
     });
 }
@@ -157,7 +160,7 @@ export function brokerConfigCommand(): Command {
  * @returns The text to print.
  * @throws {CommandError} A flag is invalid, or a file can't be used.
  */
-export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): string {
+export function writeBrokerConfig(flags: BrokerConfigFlags, warn: (line: string) => void): string {
   const cluster = parseClusterFlag(flags.cluster);
   const outDir = resolve(flags.out);
   const credentialsDir = join(outDir, "credentials");
@@ -165,27 +168,25 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   const accounts = importingAccounts(flags);
   const operator = chooseOperator(flags, outDir);
   const applications = logins.filter(isApplication);
-  const oldRights = readWrittenRights(outDir, flags.account);
-  const previousPrefixes =
-    flags.events === undefined ? prefixesOfLastRun(oldRights, credentialsDir, applications) : undefined;
+  const previousRunRights = readWrittenRights(outDir, flags.account);
+  const previousEventPrefixesOf =
+    flags.events === undefined ? prefixesOfLastRun(previousRunRights, credentialsDir, applications) : undefined;
   const eventReceiverNames = [...applications.map(nameWithoutKind), ...accounts.map(({ name }) => name)];
   const eventPrefixesOf =
-    previousPrefixes ??
+    previousEventPrefixesOf ??
     parseEventsFlag(flags.events === "all" ? undefined : flags.events, eventReceiverNames);
   const eventPrefixBytesOf = (name: string): Uint8Array[] | undefined =>
     eventPrefixesOf(name)?.map(eventPrefixBytes);
-  // A user may already have a secret if the last run's files list that user. If those files are missing, an
-  // existing credentials directory is the only sign of an earlier run. Users of `nsc` are excluded, because
-  // `nsc` stores their keys itself.
+  // Whether an earlier run has probably created a secret for this user. That is so if the last run's files list the user. If those files are missing, an existing credentials directory is the only sign of an earlier run. Users of `nsc` are excluded, because `nsc` stores their keys itself.
   const mayHaveSecret = (name: string): boolean =>
-    operator?.kind !== "nsc" && (oldRights?.has(name) ?? existsSync(credentialsDir));
+    operator?.kind !== "nsc" && (previousRunRights?.has(name) ?? existsSync(credentialsDir));
   const secretPath = (name: string): string =>
     operator === undefined ? findSecretPath(credentialsDir, name) : join(credentialsDir, `${name}.creds`);
   const usersWithMissingSecret = logins
     .map(({ name }) => name)
     .filter((name) => mayHaveSecret(name) && !existsSync(secretPath(name)));
   mkdirSync(credentialsDir, { recursive: true, mode: 0o700 });
-  const users = logins.map((login): User => ({
+  const users = logins.map((login): BrokerUser => ({
     ...login,
     ...(operator === undefined
       ? readOrCreateSecret(credentialsDir, login.name)
@@ -201,7 +202,7 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
     throw usageError(`The user ${duplicateToken} is given twice. Each needs an inbox of its own.`);
   for (const login of applications)
     writeEventPrefixes(credentialsDir, login.name, eventPrefixesOf(nameWithoutKind(login)));
-  const access: BrokerAccessPlan = {
+  const accessPlan: BrokerAccessPlan = {
     cluster,
     users,
     accounts: accounts.map((account) => ({ ...account, eventPrefixes: eventPrefixBytesOf(account.name) })),
@@ -209,29 +210,29 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   };
   const files =
     operator === undefined
-      ? configurationFiles(access, flags)
-      : operatorFiles(access, operator, outDir, warn);
+      ? configurationFiles(accessPlan, flags)
+      : operatorFiles(accessPlan, operator, outDir, warn);
   for (const { name, text, isSecret } of files) {
     const path = join(outDir, name);
-    if (isSecret === true) rmSync(path, { force: true }); // an existing file would keep its mode
+    if (isSecret === true) rmSync(path, { force: true }); // overwriting would keep the old file's permissions
     writeFileSync(path, text, isSecret === true ? { mode: 0o600 } : {});
   }
-  if (previousPrefixes !== undefined)
+  if (previousEventPrefixesOf !== undefined)
     warn("Kept --events of the last run. --events all lets everybody hear all changes.");
   const newRights = readWrittenRights(outDir, flags.account)!;
   const usersWithNewSecret =
-    oldRights === undefined ? [] : replacedSecrets(oldRights, newRights).map(({ principal }) => principal);
+    previousRunRights === undefined ? [] : replacedSecrets(previousRunRights, newRights).map(({ principal }) => principal);
   for (const user of new Set([...usersWithMissingSecret, ...usersWithNewSecret]))
     warn(
       `New secret for ${user}. Copy ${secretPath(user)} to its process before you reload the brokers, because the old one stops working then.`,
     );
-  if (oldRights !== undefined) {
-    for (const line of describeWidenedRights(oldRights, newRights)) warn(line);
-    for (const user of operator?.kind === "nsc" ? narrowedUsers(oldRights, newRights) : [])
+  if (previousRunRights !== undefined) {
+    for (const line of describeWidenedRights(previousRunRights, newRights)) warn(line);
+    for (const user of operator?.kind === "nsc" ? narrowedUsers(previousRunRights, newRights) : [])
       warn(
         `The old JWT of ${user} keeps its permissions. Before you run nsc-users.sh, revoke it: nsc delete user --account ${flags.account} --name ${cluster}-${user} --revoke && nsc push --account ${flags.account}`,
       );
-    for (const principal of removedPrincipals(oldRights, newRights)) {
+    for (const principal of removedPrincipals(previousRunRights, newRights)) {
       warn(`No longer admitted: ${principal}.`);
       // Empty the configuration file of a removed account. If that file still had imports, the broker would
       // reject the reload, and all removed users would keep their access.
@@ -244,7 +245,7 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   for (const path of writeSecretList(
     credentialsDir,
     userNames,
-    [...(oldRights?.keys() ?? [])],
+    [...(previousRunRights?.keys() ?? [])],
     flags.admitsAdmins,
   ))
     warn(`${path} is now listed as removed. Copy all of credentials/ to each member with --nats-clients.`);
@@ -263,13 +264,9 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   ].join("\n");
 }
 
-/**
- * Returns the NATS operator, or `undefined` outside operator mode. If an earlier run created an operator,
- * that operator is used even without `--own-operator`. Otherwise a later run would seem to remove a user,
- * while the user's JWT stayed valid.
- */
+/** Returns the NATS operator, or `undefined` outside operator mode. If an earlier run created an operator, that operator is used even without `--own-operator`. Otherwise a run without the flag could report a user as removed, while the user's JWT stayed valid. */
 function chooseOperator(
-  { operatorMode, ownOperator, account, importers }: Flags,
+  { operatorMode, ownOperator, account, importers }: BrokerConfigFlags,
   outDir: string,
 ): Operator | undefined {
   const usesOwnOperator = ownOperator === true || hasOwnOperator(outDir);
@@ -285,7 +282,7 @@ function chooseOperator(
 /** Returns the files for brokers whose configuration lists the users. */
 function configurationFiles(
   { cluster, users, accounts, anonymousEventPrefixes }: BrokerAccessPlan,
-  flags: Flags,
+  flags: BrokerConfigFlags,
 ): WrittenFile[] {
   const logins = users.map((user): BrokerLogin => ({ ...user, ...readOrCreateIdentity(user.secret) }));
   const files =
@@ -328,20 +325,20 @@ function operatorFiles(
   ];
 }
 
-function readOrCreateSecret(directory: string, name: string): Pick<User, "secret" | "inbox"> {
-  const secret = findSecretPath(directory, name);
-  return { secret, inbox: inboxTokenOf(readOrCreateIdentity(secret)) };
+function readOrCreateSecret(directory: string, name: string): Pick<BrokerUser, "secret" | "inbox"> {
+  const secretPath = findSecretPath(directory, name);
+  return { secret: secretPath, inbox: inboxTokenOf(readOrCreateIdentity(secretPath)) };
 }
 
 /**
  * Returns a user's `.creds` path and inbox token. A new user has no key yet, so the inbox is named after the
  * user. An existing user keeps the same inbox, because a running process may be subscribed to it.
  */
-function plannedCreds(directory: string, name: string): Pick<User, "secret" | "inbox"> {
-  const secret = join(directory, `${name}.creds`);
+function plannedCreds(directory: string, name: string): Pick<BrokerUser, "secret" | "inbox"> {
+  const credsPath = join(directory, `${name}.creds`);
   return {
-    secret,
-    inbox: existsSync(secret) ? inboxTokenOf(readOrCreateIdentity(secret)) : name.replaceAll(".", "_"),
+    secret: credsPath,
+    inbox: existsSync(credsPath) ? inboxTokenOf(readOrCreateIdentity(credsPath)) : name.replaceAll(".", "_"),
   };
 }
 
@@ -396,7 +393,7 @@ function parseEventsFlag(
   list: string | undefined,
   names: readonly string[],
 ): (name: string) => string[] | undefined {
-  const pairs = list?.split(",").map((entry) => {
+  const namePrefixPairs = list?.split(",").map((entry) => {
     const [, name = "", prefix = ""] = /^([^=]*)=(.*)$/s.exec(entry) ?? [];
     if (!isEventPrefix(prefix))
       throw usageError(`--events "${entry}" is not NAME=PREFIX with ${EVENT_PREFIX_FORM}.`);
@@ -405,7 +402,7 @@ function parseEventsFlag(
     return { name, prefix, bytes: eventPrefixBytes(prefix) };
   });
   return (name) =>
-    pairs
+    namePrefixPairs
       ?.filter((pair) => pair.name === name)
       .sort((a, b) => a.bytes.length - b.bytes.length)
       .filter(
@@ -431,21 +428,21 @@ export function permissionsFileText(users: Parameters<typeof formatBrokerUsers>[
  *
  * @throws {CommandError} A name is invalid or given twice.
  */
-export function plannedLogins(flags: Partial<Flags>): PlannedLogin[] {
+export function plannedLogins(flags: Partial<BrokerConfigFlags>): PlannedLogin[] {
   const logins = USER_KINDS.flatMap(({ flag, roles, hasMember }) => {
     const list = flags[flag];
     if (list === undefined) return [];
     return list.split(",").map((entry) => {
-      const [, name = "", id = hasMember === true ? "*" : ""] =
+      const [, name = "", memberId = hasMember === true ? "*" : ""] =
         /^([A-Za-z0-9_.-]{1,64})(?:=([0-9a-fA-F]{1,16}|\*))?$/.exec(entry) ?? [];
-      if (name === "" || (id !== "") !== (hasMember === true))
+      if (name === "" || (memberId !== "") !== (hasMember === true))
         throw usageError(
           `--${flag} "${entry}" is not ${hasMember === true ? "a name, or NAME=ID with a hexadecimal id" : "a name"}.`,
         );
       // The user name starts with the kind of process, because a raft-node and a gateway may both be called
       // n1.
       const login = { name: `${flag.slice(0, -1)}-${name}`, roles };
-      return id === "" ? login : { ...login, member: id === "*" ? id : hexId(parseHexId(id)) };
+      return memberId === "" ? login : { ...login, member: memberId === "*" ? memberId : hexId(parseHexId(memberId)) };
     });
   });
   if (logins.length === 0)

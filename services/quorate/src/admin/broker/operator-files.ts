@@ -11,7 +11,7 @@ export type JwtUsers = Readonly<Record<string, PermissionLists>>;
 export const USERS_FILE = "jwt-permissions.json";
 
 /** The default of nats-server's `max_control_line`. */
-const CONTROL_LINE_BYTES = 4096;
+const DEFAULT_MAX_CONTROL_LINE_BYTES = 4096;
 /**
  * The size of a client's CONNECT line without the permissions: the JWT's other claims, two signatures and the
  * client's settings.
@@ -36,12 +36,12 @@ export function jwtUsers(
 
 /** Returns the `max_control_line` that the brokers need, because a client sends its JWT in one line. */
 export function controlLineBytes(users: JwtUsers): number {
-  const sizes = Object.values(users).map((permissions) => {
+  const connectLineSizes = Object.values(users).map((permissions) => {
     // `nsc` is written in Go, whose JSON encoder writes `>` as a six-character escape.
     const json = JSON.stringify(permissions).replaceAll(">", String.raw`\u003e`);
     return Buffer.from(json).toString("base64url").length + LOGIN_OVERHEAD_BYTES;
   });
-  return Math.ceil(maxOf(sizes) / CONTROL_LINE_BYTES) * CONTROL_LINE_BYTES;
+  return Math.ceil(maxOf(connectLineSizes) / DEFAULT_MAX_CONTROL_LINE_BYTES) * DEFAULT_MAX_CONTROL_LINE_BYTES;
 }
 
 export function usersFile(users: JwtUsers): WrittenFile {
@@ -65,8 +65,8 @@ export function nscScript(cluster: ClusterName, account: string, users: JwtUsers
     return [`user ${name}`, ...flags].join(" \\\n  ");
   });
   const lineBytes = controlLineBytes(users);
-  const advice =
-    lineBytes > CONTROL_LINE_BYTES ? `. Set max_control_line: ${lineBytes} or more on every broker` : "";
+  const controlLineAdvice =
+    lineBytes > DEFAULT_MAX_CONTROL_LINE_BYTES ? `. Set max_control_line: ${lineBytes} or more on every broker` : "";
   const userFlags = `--account ${account} --name "${cluster}-$name"`;
   return {
     name: "nsc-users.sh",
@@ -88,7 +88,7 @@ user() {
 
 ${userCommands.join("\n\n")}
 `,
-    instruction: `run it with sh where nsc has the account ${account}; it writes the .creds files${advice}`,
+    instruction: `run it with sh where nsc has the account ${account}; it writes the .creds files${controlLineAdvice}`,
   };
 }
 

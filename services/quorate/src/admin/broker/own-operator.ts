@@ -16,6 +16,7 @@ import type { WrittenFile } from "./account-files";
 import { controlLineBytes, type JwtUsers } from "./operator-files";
 
 interface UserClaims {
+  /** The JWT's issuer: the public key that has signed it. */
   readonly iss: string;
   readonly nats?: { readonly issuer_account?: string };
 }
@@ -23,8 +24,8 @@ interface UserClaims {
 const KEYS_DIRECTORY = "operator-keys";
 const JWT_VERSION = 2;
 /** The JWT limits that mean "unlimited". A missing limit would mean zero. */
-const UNLIMITED = { subs: -1, data: -1, payload: -1 };
-const ACCOUNT_LIMITS = { ...UNLIMITED, imports: -1, exports: -1, conn: -1, leaf: -1, wildcards: true };
+const UNLIMITED_JWT_LIMITS = { subs: -1, data: -1, payload: -1 };
+const ACCOUNT_LIMITS = { ...UNLIMITED_JWT_LIMITS, imports: -1, exports: -1, conn: -1, leaf: -1, wildcards: true };
 
 export function hasOwnOperator(outDir: string): boolean {
   return existsSync(join(outDir, KEYS_DIRECTORY));
@@ -59,10 +60,10 @@ export function signUsers(
       version: JWT_VERSION,
       issuer_account: accountPublicKey,
       ...permissions,
-      ...UNLIMITED,
+      ...UNLIMITED_JWT_LIMITS,
     };
-    const claims = existingClaimsByUser.get(name);
-    if (claims !== undefined && isDeepStrictEqual(claims.nats, natsClaims)) return claims.iss;
+    const existingClaims = existingClaimsByUser.get(name);
+    if (existingClaims !== undefined && isDeepStrictEqual(existingClaims.nats, natsClaims)) return existingClaims.iss;
     const signingSeed = newNkeySeed("Account");
     const userSeed = newNkeySeed("User");
     const jwt = signNatsJwt(signingSeed, {
@@ -72,7 +73,7 @@ export function signUsers(
       nats: natsClaims,
     });
     replaceFile(credsPath(name), credsBlock("NATS USER JWT", jwt) + credsBlock("USER NKEY SEED", userSeed));
-    if (claims !== undefined)
+    if (existingClaims !== undefined)
       warn(`New JWT for ${name}. Copy ${credsPath(name)} to its process before you reload the brokers.`);
     return publicKeyOfSeed(signingSeed);
   });
@@ -126,8 +127,8 @@ function readOwnClaims(path: string, accountSeed: string | undefined): UserClaim
   );
 }
 
-function parseClaims(creds: string): UserClaims | undefined {
-  const [, payload = ""] = /^[\w-]+\.([\w-]+)\./m.exec(creds) ?? [];
+function parseClaims(credsFileText: string): UserClaims | undefined {
+  const [, payload = ""] = /^[\w-]+\.([\w-]+)\./m.exec(credsFileText) ?? [];
   try {
     return JSON.parse(Buffer.from(payload, "base64url").toString()) as UserClaims;
   } catch {

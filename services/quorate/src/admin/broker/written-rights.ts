@@ -8,7 +8,8 @@ import { USERS_FILE, type JwtUsers } from "./operator-files";
 /** What each user (`client-app`) or importing account (`account-A`) may do, such as `publish SUBJECT`. */
 export type Rights = ReadonlyMap<string, readonly string[]>;
 
-const ANONYMOUS = "connections without credentials";
+const ANONYMOUS_PRINCIPAL = "connections without credentials";
+/** The maximum number of added permissions that a warning lists for one user. */
 const SHOWN_RIGHTS_MAX = 3;
 
 /**
@@ -48,17 +49,17 @@ function readJwtRights(path: string): Rights {
 
 function parseRights(text: string, ownAccount: string | undefined): Rights {
   const rights = new Map<string, string[]>();
-  const add = (principal: string, right: string): void => void rights.getOrInsert(principal, []).push(right);
-  for (const [, user, block] of text.matchAll(/^ {4}# (.+?): .*\n([^]*?)^ {4}\}/gm))
-    for (const [, operation, list] of block!.matchAll(/(publish|subscribe) \{\s+allow: \[([^\]]*)/g))
-      for (const [, subject] of list!.matchAll(/"(.*)"/g)) add(user!, `${operation} ${subject}`);
-  for (const [, subject, list] of text.matchAll(/stream: "(.*)", accounts: \[(.*)\]/g))
-    for (const [, to] of list!.matchAll(/"(.*?)"/g)) add(`account-${to}`, `subscribe ${subject}`);
-  for (const [, from, subject] of text.matchAll(/account: "(.*)", subject: "(.*)"/g))
-    add(`account-${from}`, `publish ${subject}`);
-  for (const [, from, to, subject] of text.matchAll(/^([\w-]+) ([\w-]+) (\S+\.\S+)$/gm)) {
-    if (to === ownAccount) add(`account-${from}`, `publish ${subject}`);
-    else add(`account-${to}`, `subscribe ${subject}`);
+  const addRight = (principal: string, right: string): void => void rights.getOrInsert(principal, []).push(right);
+  for (const [, user, permissionsBlock] of text.matchAll(/^ {4}# (.+?): .*\n([^]*?)^ {4}\}/gm))
+    for (const [, operation, subjectList] of permissionsBlock!.matchAll(/(publish|subscribe) \{\s+allow: \[([^\]]*)/g))
+      for (const [, subject] of subjectList!.matchAll(/"(.*)"/g)) addRight(user!, `${operation} ${subject}`);
+  for (const [, subject, accountList] of text.matchAll(/stream: "(.*)", accounts: \[(.*)\]/g))
+    for (const [, importingAccount] of accountList!.matchAll(/"(.*?)"/g)) addRight(`account-${importingAccount}`, `subscribe ${subject}`);
+  for (const [, exportingAccount, subject] of text.matchAll(/account: "(.*)", subject: "(.*)"/g))
+    addRight(`account-${exportingAccount}`, `publish ${subject}`);
+  for (const [, exportingAccount, importingAccount, subject] of text.matchAll(/^([\w-]+) ([\w-]+) (\S+\.\S+)$/gm)) {
+    if (importingAccount === ownAccount) addRight(`account-${exportingAccount}`, `publish ${subject}`);
+    else addRight(`account-${importingAccount}`, `subscribe ${subject}`);
   }
   return rights;
 }
@@ -70,7 +71,7 @@ function parseRights(text: string, ownAccount: string | undefined): Rights {
 export function eventPrefixesByName(rights: Rights | undefined): Map<string, string[] | undefined> {
   const prefixesByName = new Map<string, string[] | undefined>();
   for (const [principal, grantedRights] of rights ?? []) {
-    const name = principal === ANONYMOUS ? "" : /^(?:client|admin|account)-(.*)/.exec(principal)?.[1];
+    const name = principal === ANONYMOUS_PRINCIPAL ? "" : /^(?:client|admin|account)-(.*)/.exec(principal)?.[1];
     if (name === undefined) continue;
     const eventSubjects = grantedRights.flatMap(
       (right) => /^subscribe quorate\.[^.]+\.event\.(.*)/.exec(right)?.[1] ?? [],
@@ -83,7 +84,7 @@ export function eventPrefixesByName(rights: Rights | undefined): Map<string, str
 /**
  * Converts the end of an event subject back to a key prefix.
  *
- * @param tokens Such as `*.config.>`. A token `%` is an empty part of the key.
+ * @param tokens The subject after `event.`, such as `*.config.>`. Each token between the first and the last is one slash-separated part of the key. The token `%` stands for an empty part.
  */
 function toKeyPrefix(tokens: string): string {
   const parts = tokens.split(".").slice(1, -1);
@@ -95,12 +96,12 @@ function toKeyPrefix(tokens: string): string {
  * login, so a changed inbox reveals a new secret.
  */
 export function replacedSecrets(
-  before: Rights,
-  after: Rights,
+  oldRights: Rights,
+  newRights: Rights,
 ): { principal: string; from: string; to: string }[] {
-  return [...after].flatMap(([principal, rights]) => {
-    if (principal === ANONYMOUS || principal.startsWith("account-")) return [];
-    const oldInbox = findInbox(before.get(principal) ?? []);
+  return [...newRights].flatMap(([principal, rights]) => {
+    if (principal === ANONYMOUS_PRINCIPAL || principal.startsWith("account-")) return [];
+    const oldInbox = findInbox(oldRights.get(principal) ?? []);
     const newInbox = findInbox(rights);
     return oldInbox === undefined || newInbox === undefined || oldInbox === newInbox
       ? []
@@ -113,12 +114,12 @@ function findInbox(rights: readonly string[]): string | undefined {
 }
 
 /** Returns a line for each user and account that may do more than before. */
-export function describeWidenedRights(before: Rights, after: Rights): string[] {
-  const inboxChanges = replacedSecrets(before, after);
+export function describeWidenedRights(oldRights: Rights, newRights: Rights): string[] {
+  const inboxChanges = replacedSecrets(oldRights, newRights);
   const withNewInboxes = (right: string): string =>
     inboxChanges.reduce((text, { from, to }) => text.replace(from, to), right);
-  return [...after].flatMap(([principal, rights]) => {
-    const previousRights = before.get(principal)?.map(withNewInboxes);
+  return [...newRights].flatMap(([principal, rights]) => {
+    const previousRights = oldRights.get(principal)?.map(withNewInboxes);
     if (previousRights === undefined) return [`Newly admitted: ${principal}.`];
     const addedRights = rights.filter((right) => !previousRights.some((old) => coversRight(old, right)));
     const omittedText =
@@ -132,16 +133,16 @@ export function describeWidenedRights(before: Rights, after: Rights): string[] {
 }
 
 /** Returns the users and accounts that have lost their access. */
-export function removedPrincipals(before: Rights, after: Rights): string[] {
-  return [...before.keys()].filter((principal) => principal !== ANONYMOUS && !after.has(principal));
+export function removedPrincipals(oldRights: Rights, newRights: Rights): string[] {
+  return [...oldRights.keys()].filter((principal) => principal !== ANONYMOUS_PRINCIPAL && !newRights.has(principal));
 }
 
 /** Returns the users that have lost some or all of their rights. */
-export function narrowedUsers(before: Rights, after: Rights): string[] {
-  return [...before].flatMap(([principal, rights]) => {
-    if (principal === ANONYMOUS || principal.startsWith("account-")) return [];
-    const remaining = after.get(principal) ?? [];
-    return rights.every((right) => remaining.some((current) => coversRight(current, right)))
+export function narrowedUsers(oldRights: Rights, newRights: Rights): string[] {
+  return [...oldRights].flatMap(([principal, rights]) => {
+    if (principal === ANONYMOUS_PRINCIPAL || principal.startsWith("account-")) return [];
+    const remainingRights = newRights.get(principal) ?? [];
+    return rights.every((right) => remainingRights.some((current) => coversRight(current, right)))
       ? []
       : [principal];
   });

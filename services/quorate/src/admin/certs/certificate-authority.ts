@@ -44,7 +44,7 @@ export class CertificateAuthority {
    *
    * @throws {CommandError} An earlier rotation isn't finished.
    */
-  createOrRotate(days: number): void {
+  createOrRotate(validityDays: number): void {
     if (this.exists && this.isRotating)
       throw new CommandError(
         `${this.path}.crt has an old CA already. Finish that change first: quorate certs renew-ca --finish.`,
@@ -53,12 +53,11 @@ export class CertificateAuthority {
     mkdirSync(dirname(this.path), { recursive: true, mode: 0o700 });
     const now = new Date();
     const { cert, key } = issueCertificate({
-      // Each CA gets a unique name. Otherwise clients would check the signature of one CA with the key of
-      // another.
+      // Each CA gets a unique name, because clients find the issuer of a certificate by name. With equal names, they could check a signature of the old CA with the key of the new CA.
       commonName: `${this.commonName} ${now.toISOString()}`,
       hosts: [],
       uses: "authority",
-      validUntil: now.getTime() + days * DAY_MS,
+      validUntil: now.getTime() + validityDays * DAY_MS,
     });
     // The certificate is written first, so that the key on disk always has a matching certificate, even after
     // a crash.
@@ -78,9 +77,9 @@ export class CertificateAuthority {
     return certificate.checkIssued(caCertificate) && certificate.verify(caCertificate.publicKey);
   }
 
-  issue(request: Omit<CertificateRequest, "validUntil">, days: number): CertificatePair {
+  issue(request: Omit<CertificateRequest, "validUntil">, validityDays: number): CertificatePair {
     return issueCertificate(
-      { ...request, validUntil: Date.now() + days * DAY_MS },
+      { ...request, validUntil: Date.now() + validityDays * DAY_MS },
       this.#readCurrentKeyAndCert(),
     );
   }
@@ -90,10 +89,10 @@ export class CertificateAuthority {
    * until the CA expires.
    */
   revoke(serials: readonly string[]): string {
-    const pair = this.#readCurrentKeyAndCert();
+    const caKeyAndCert = this.#readCurrentKeyAndCert();
     return issueRevocations(
-      { serials, nextUpdate: new X509Certificate(pair.cert).validToDate.getTime() },
-      pair,
+      { serials, nextUpdate: new X509Certificate(caKeyAndCert.cert).validToDate.getTime() },
+      caKeyAndCert,
     );
   }
 

@@ -31,6 +31,7 @@ const LAST_WRITTEN_FILE = "ca.crt";
 interface LeafCertificate {
   readonly name: "server" | "peer" | "client";
   readonly authority: CertificateAuthority;
+  /** The contents of the certificate: its common name, hosts and allowed uses. */
   readonly request: Omit<CertificateRequest, "validUntil">;
 }
 
@@ -84,9 +85,9 @@ export class CertificateDirectory {
    *
    * @returns Whether any was created.
    */
-  createAuthorities(days: number): boolean {
+  createAuthorities(validityDays: number): boolean {
     const missingAuthorities = [this.#clientCa, this.#peerCa].filter(({ exists }) => !exists);
-    for (const authority of missingAuthorities) authority.createOrRotate(days);
+    for (const authority of missingAuthorities) authority.createOrRotate(validityDays);
     if (missingAuthorities.includes(this.#clientCa)) this.#writeCrl([]);
     return missingAuthorities.length > 0;
   }
@@ -103,18 +104,18 @@ export class CertificateDirectory {
   missingHosts(owner: CertificateOwner): string[] {
     if (owner.kind === "clients" || !this.has(owner)) return [];
     const certificate = this.#peerCertificateOf(owner.name);
-    const names = hostsOf(certificate);
+    const certifiedHosts = hostsOf(certificate);
     return owner.hosts.filter((host) =>
-      isIP(host) > 0 ? certificate.checkIP(host) === undefined : !names.includes(host),
+      isIP(host) > 0 ? certificate.checkIP(host) === undefined : !certifiedHosts.includes(host),
     );
   }
 
   /** Issues new keys and certificates for a member or client, and replaces any existing ones. */
-  issue(owner: CertificateOwner, days: number): void {
+  issue(owner: CertificateOwner, validityDays: number): void {
     const directory = this.directoryOf(owner);
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     for (const { name, authority, request } of this.#leafCertificatesFor(owner)) {
-      const { cert, key } = authority.issue(request, days);
+      const { cert, key } = authority.issue(request, validityDays);
       if (owner.kind === "clients") this.#recordClientSerial(owner.name, cert);
       // Two separate writes are safe: a running member reloads the key and the certificate only once they
       // match.
@@ -127,8 +128,8 @@ export class CertificateDirectory {
   /**
    * Starts the rotation of both CAs. From now on, all members and clients trust both the old and the new CAs.
    */
-  beginCaRotation(days: number): void {
-    for (const authority of [this.#clientCa, this.#peerCa]) authority.createOrRotate(days);
+  beginCaRotation(validityDays: number): void {
+    for (const authority of [this.#clientCa, this.#peerCa]) authority.createOrRotate(validityDays);
     this.#writeAllTrustFiles();
   }
 
@@ -154,15 +155,15 @@ export class CertificateDirectory {
    * Revokes all certificates that were ever issued to a client. The client's directory is removed, so that
    * `quorate certs renew` doesn't issue the client a new certificate.
    */
-  revoke(client: string): void {
+  revoke(clientName: string): void {
     const issuedSerials = readSmallFile(this.#issuedSerialsPath)
       .toString()
       .split("\n")
       .map((line) => line.split(" "))
-      .flatMap(([serial = "", name]) => (name === client ? [serial] : []));
+      .flatMap(([serial = "", name]) => (name === clientName ? [serial] : []));
     const revokedSerials = readRevocations(readSmallFile(this.#crlPath)).serials;
     this.#writeCrl([...new Set([...revokedSerials, ...issuedSerials])]);
-    rmSync(this.directoryOf({ kind: "clients", name: client }), { recursive: true });
+    rmSync(this.directoryOf({ kind: "clients", name: clientName }), { recursive: true });
     this.#writeAllTrustFiles();
   }
 

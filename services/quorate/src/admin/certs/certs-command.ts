@@ -12,16 +12,19 @@ interface DirectoryFlags {
 }
 
 interface CreateFlags extends DirectoryFlags {
+  /** One `NAME=HOST,HOST` for each member. */
   readonly member: readonly string[];
   readonly clients?: string;
+  /** How many days the new certificates are valid. */
   readonly days: string;
+  /** How many days the new CAs are valid. */
   readonly caDays: string;
 }
 
 export const DEFAULT_CERTIFICATE_DAYS = "365";
 export const DEFAULT_CA_DAYS = "3650";
 const VALIDITY_DAYS_RANGE = { min: 1, max: 36_500 };
-const OWNER_NAME_PATTERN = /^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,63}$/;
+const MEMBER_OR_CLIENT_NAME_PATTERN = /^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,63}$/;
 const HOST_PATTERN = /^(?:\*\.)?[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9])?$/;
 const INIT_CLUSTER_HINT =
   "If quorate init made the cluster, run it again, and then each machine's install.sh.";
@@ -52,15 +55,15 @@ function createCommand(): Command {
     .option("--days <days>", "how long new certificates are valid", DEFAULT_CERTIFICATE_DAYS)
     .option("--ca-days <days>", "how long a new CA is valid", DEFAULT_CA_DAYS)
     .action((flags: CreateFlags) => {
-      const days = wholeNumber("--days", flags.days, VALIDITY_DAYS_RANGE);
-      const caDays = wholeNumber("--ca-days", flags.caDays, VALIDITY_DAYS_RANGE);
+      const validityDays = wholeNumber("--days", flags.days, VALIDITY_DAYS_RANGE);
+      const caValidityDays = wholeNumber("--ca-days", flags.caDays, VALIDITY_DAYS_RANGE);
       const owners = plannedOwners(flags);
       const directory = new CertificateDirectory(flags.dir);
       for (const owner of owners) checkHosts(owner, directory);
-      if (directory.createAuthorities(caDays)) print(`${flags.dir}/authorities: new CAs. ${CA_KEYS_NOTICE}`);
+      if (directory.createAuthorities(caValidityDays)) print(`${flags.dir}/authorities: new CAs. ${CA_KEYS_NOTICE}`);
       for (const owner of owners) {
         const alreadyExists = directory.has(owner);
-        if (!alreadyExists) directory.issue(owner, days);
+        if (!alreadyExists) directory.issue(owner, validityDays);
         print(
           `\n# ${directory.directoryOf(owner)}: ${alreadyExists ? "kept; quorate certs renew replaces it" : "new"}`,
         );
@@ -75,11 +78,11 @@ function renewCommand(): Command {
     .argument("[names...]", "names of members and clients; default: all")
     .option("--days <days>", "how long the new certificates are valid", DEFAULT_CERTIFICATE_DAYS)
     .action((names: readonly string[], flags: DirectoryFlags & { readonly days: string }) => {
-      const days = wholeNumber("--days", flags.days, VALIDITY_DAYS_RANGE);
+      const validityDays = wholeNumber("--days", flags.days, VALIDITY_DAYS_RANGE);
       const directory = openExistingDirectory(flags);
       for (const name of names) requireOwnersNamed(name, directory.owners);
       for (const owner of directory.owners.filter(({ name }) => names.length === 0 || names.includes(name))) {
-        directory.issue(owner, days);
+        directory.issue(owner, validityDays);
         print(`${directory.directoryOf(owner)}: renewed`);
       }
       print(
@@ -136,7 +139,7 @@ function openExistingDirectory({ dir }: DirectoryFlags): CertificateDirectory {
 }
 
 /**
- * Returns the member and the client that have this name.
+ * Returns the member and the client that have this name. A member and a client may share a name.
  *
  * @throws {CommandError} There is neither.
  */
@@ -155,12 +158,12 @@ export function plannedOwners(flags: Pick<CreateFlags, "member" | "clients">): r
   const members = flags.member.map((entry) => {
     const [, name = "", hostList = ""] = /^([^=]*)=(.*)$/.exec(entry) ?? [];
     const hosts = hostList.split(",").map((host) => host.replace(/^\[(.*)\]$/, "$1"));
-    if (!OWNER_NAME_PATTERN.test(name) || !hosts.every((host) => isIP(host) > 0 || HOST_PATTERN.test(host)))
+    if (!MEMBER_OR_CLIENT_NAME_PATTERN.test(name) || !hosts.every((host) => isIP(host) > 0 || HOST_PATTERN.test(host)))
       throw usageError(`--member "${entry}" is not NAME=HOST,HOST with host names or IP addresses.`);
     return { kind: "members" as const, name, hosts };
   });
   const clients = (flags.clients?.split(",") ?? []).map((name) => {
-    if (!OWNER_NAME_PATTERN.test(name))
+    if (!MEMBER_OR_CLIENT_NAME_PATTERN.test(name))
       throw usageError(`--clients "${name}" is not a name of letters, digits, _ . @ and -.`);
     return { kind: "clients" as const, name };
   });
@@ -178,10 +181,10 @@ export function plannedOwners(flags: Pick<CreateFlags, "member" | "clients">): r
  * @throws {CommandError} The certificate lacks a host. It is never replaced automatically.
  */
 export function checkHosts(owner: CertificateOwner, directory: CertificateDirectory): void {
-  const missing = directory.missingHosts(owner);
-  if (missing.length === 0) return;
+  const missingHosts = directory.missingHosts(owner);
+  if (missingHosts.length === 0) return;
   throw new CommandError(
-    `${owner.name} has a certificate already, without ${missing.join(", ")}. To replace it, first move ${directory.directoryOf(owner)} away.`,
+    `${owner.name} has a certificate already, without ${missingHosts.join(", ")}. To replace it, first move ${directory.directoryOf(owner)} away.`,
   );
 }
 
@@ -201,7 +204,7 @@ export const MEMBER_FILES: readonly (readonly [flag: string, file: string])[] = 
   ["--peer-key-file", "peer.key"],
   ["--peer-trusted-ca-file", "peer-ca.crt"],
 ];
-const CLIENT_FILES: readonly (readonly [flag: string, file: string])[] = [
+const CLIENT_TLS_FILES: readonly (readonly [flag: string, file: string])[] = [
   ["--cacert", "ca.crt"],
   ["--cert", "client.crt"],
   ["--key", "client.key"],
@@ -215,9 +218,9 @@ const CLIENT_FILES: readonly (readonly [flag: string, file: string])[] = [
 function optionsText({ kind, name }: Pick<CertificateOwner, "kind" | "name">, directory: string): string {
   const isMember = kind === "members";
   const command = isMember ? `quorate member --name ${shellQuote(name)}` : "etcdctl";
-  const files = isMember ? MEMBER_FILES : CLIENT_FILES;
+  const files = isMember ? MEMBER_FILES : CLIENT_TLS_FILES;
   const options = files.map(([flag, file]) => `${flag} ${shellQuote(join(resolve(directory), file))}`);
-  // Without this flag, the common name of a client certificate isn't used as the user name.
+  // `--client-cert-auth` makes the member use the common name of a client certificate as the user name.
   if (isMember) options.push("--client-cert-auth");
   return `${[command, ...options].join(" \\\n  ")}\n`;
 }

@@ -1,10 +1,7 @@
 /**
  * The options for reading past writes from the backups.
  *
- * The restore planner chooses the backup chain (a full backup and its incremental backups) that reaches the
- * last requested revision. That chain has all writes after the compact revision of its full backup. For
- * earlier revisions, the planner is called again. If the planner can't restore a revision, the writes back to
- * the nearest restorable revision are reported as a gap.
+ * The read works backwards from the last requested revision. The restore planner chooses a backup chain (a full backup and its incremental backups) that reaches that revision. The chain has all writes after the compact revision of its full backup. For earlier revisions, the planner is called again. If the planner can't restore a revision, the writes since the nearest earlier restorable revision are reported as unknown (a gap).
  */
 import { tmpdir } from "node:os";
 import {
@@ -32,7 +29,9 @@ import type { ChangeSelection } from "./change-selection";
 import type { PastItem, PastWrite, RevisionSpan } from "./past-item";
 
 export interface BackupReadOptions {
+  /** Which backups to read: their location, cluster and encryption key. */
   readonly choice: BackupChoice;
+  /** The keys whose writes are read. */
   readonly selection: ChangeSelection;
   /** Writes that were certainly made before this time aren't needed. */
   readonly since: number | undefined;
@@ -46,7 +45,9 @@ export interface BackupReadOptions {
  * If `gapReason` is set, the later part is in no backup, and is reported as a gap.
  */
 interface SpanSplit {
+  /** The range begins after this revision. */
   readonly after: number;
+  /** The last revision of the earlier part. */
   readonly splitRevision: number;
   readonly gapReason?: string;
 }
@@ -70,9 +71,9 @@ export async function* backupWrites(
   let ownPastHistories: readonly OwnPast[] = [];
   try {
     const { choice, selection, client } = options;
-    const pointChoice = { ...choice, toRevision: `${until}` };
+    const restorePointChoice = { ...choice, toRevision: `${until}` };
     await using ownBackup = await openOwnBackup(
-      pointChoice,
+      restorePointChoice,
       selection.range,
       client,
       (histories) => (ownPastHistories = histories),
@@ -100,9 +101,10 @@ async function* readFromOneChain(
   const { choice, selection, since } = options;
   const { until } = span;
   const { opened: restorePoint } = ownBackup;
-  const sincePoint = since === undefined ? undefined : timelineOf(restorePoint.history.backups).at(since);
-  const after = Math.max(span.after, sincePoint?.revision ?? 0);
+  const positionAtSinceTime = since === undefined ? undefined : timelineOf(restorePoint.history.backups).at(since);
+  const after = Math.max(span.after, positionAtSinceTime?.revision ?? 0);
   if (after >= until) return undefined;
+  /** The last revision that the running cluster shares with this backup history. */
   const forkRevision =
     ownBackup.past.find(({ history }) => history === restorePoint.history)?.revision ?? Infinity;
   if (forkRevision < until && choice.history === undefined)
@@ -113,13 +115,13 @@ async function* readFromOneChain(
     return { after, splitRevision: until - 1, gapReason: "No backup has the state before this revision" };
   if (historyStartRevision(chain) > after) return { after, splitRevision: historyStartRevision(chain) };
   const replayedChain = await replay(restorePoint, chain);
-  await using history = replayedChain.history;
-  ownBackup.check(history.lookUp);
-  // If a backup is corrupt, the replay may have used other backups, which start later.
-  const start = Math.max(after, replayedChain.start);
-  if (start > after) yield { kind: "gap", gap: { after, until: start, reason: "A backup is corrupt" } };
+  await using replayedHistory = replayedChain.history;
+  ownBackup.check(replayedHistory.lookUp);
+  // If a backup is corrupt, the replay may have fallen back to other backups. Their writes may begin at a later revision, which leaves a gap.
+  const startRevision = Math.max(after, replayedChain.start);
+  if (startRevision > after) yield { kind: "gap", gap: { after, until: startRevision, reason: "A backup is corrupt" } };
   const timeline = await exactTimeline(restorePoint, { after, until });
-  for (const { reachedRevision, events } of history.events(start, (key) => isSelected(key, selection))) {
+  for (const { reachedRevision, events } of replayedHistory.events(startRevision, (key) => isSelected(key, selection))) {
     options.onProgress(reachedRevision);
     const writes = events.map(({ event: { kind, main, kv }, previous }): PastWrite => ({
       key: decodeUtf8(kv.key),
@@ -143,11 +145,7 @@ function historyStartRevision({ chain }: BackupChain): number {
   return chain[0]!.compactRevision;
 }
 
-/**
- * Finds an older backup chain that reaches a revision. If that revision was already compacted when a full
- * backup was made, the backup has the resulting state but not the write itself. Earlier backups may still
- * have the write.
- */
+/** Finds an older backup chain that has the write of a revision. This is needed if the revision was already compacted when a full backup was made. That backup has the resulting state, but not the write itself. Earlier backups may still have the write. */
 function earlierChain({ history }: OpenRestorePoint, revision: number): BackupChain | undefined {
   const candidateBackups = history.backups.filter(
     (backup) => backup.kind !== "full" || backup.compactRevision < revision,
@@ -161,6 +159,7 @@ function earlierChain({ history }: OpenRestorePoint, revision: number): BackupCh
 }
 
 interface ReplayedChain {
+  /** The key history of the backups, restored into a temporary directory. */
   readonly history: ScratchHistory;
   /** `history` has the writes after this revision. */
   readonly start: number;
@@ -195,8 +194,7 @@ async function exactTimeline(
   for (const listedBackup of history.backups) {
     const isNeeded = listedBackup.revision > span.after && listedBackup.sinceRevision < span.until;
     const isMerged = (listedBackup.stream?.pieces ?? 1) > 1 || listedBackup.marks.length > 1;
-    // Reading the manifest fails if the agent has merged this backup away in the meantime. Then the less
-    // exact times from the listing are used.
+    // Reading the manifest fails if the agent has meanwhile merged this backup into another one. Then the less exact times from the listing are used.
     manifests.push(
       isNeeded && isMerged ? await repository.find(listedBackup).catch(() => listedBackup) : listedBackup,
     );
@@ -225,8 +223,7 @@ function splitAtRestorableRevision(
       : [];
   const highestBeforeSpanEnd = (revisions: readonly number[]): number =>
     maxOf([0, ...revisions.filter((revision) => revision < until)]);
-  // The restore planner suggests only revisions at which a backup ends. But the cluster may have been
-  // restored to a revision in the middle of a backup, so that revision is considered too.
+  // The restore planner suggests only revisions at which a backup ends. But the cluster may have been restored to a revision in the middle of a backup. That revision is also a possible place for the split.
   const forkRevision = highestBeforeSpanEnd(ownPastHistories.map(({ revision }) => revision));
   const splitRevision = Math.max(forkRevision, highestBeforeSpanEnd(restorableRevisions));
   return {

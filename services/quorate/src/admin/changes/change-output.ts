@@ -18,6 +18,7 @@ export type TimedGap = Gap & { readonly time: RevisionTime | undefined };
 export interface ChangesSummary {
   readonly report: ChangeReport;
   readonly undo: UndoAdvice;
+  /** True if the changes come from comparing a snapshot file with the cluster. */
   readonly isSnapshot: boolean;
 }
 
@@ -25,6 +26,7 @@ export interface ChangesSummary {
 export interface ChangeOutput {
   change(change: ShownChange): Uint8Array;
   gap(gap: TimedGap): Uint8Array;
+  /** Formats the last lines of the output, after all changes. */
   end(summary: ChangesSummary): Uint8Array;
 }
 
@@ -35,29 +37,29 @@ export class TextOutput implements ChangeOutput {
   #lastPrintedDay: string | undefined;
 
   change({ time, revision, subject, action, writer, note, differences }: ShownChange): Uint8Array {
-    const [, day, timeOfDay, margin] = /^(.*)T(.*)Z(.*)$/.exec(time ? revisionTimeText(time) : "") ?? [];
-    const heading = day === undefined || day === this.#lastPrintedDay ? [] : [`${day} (UTC)`];
+    const [, day, timeOfDay, errorMarginText] = /^(.*)T(.*)Z(.*)$/.exec(time ? revisionTimeText(time) : "") ?? [];
+    const dayHeading = day === undefined || day === this.#lastPrintedDay ? [] : [`${day} (UTC)`];
     this.#lastPrintedDay = day ?? this.#lastPrintedDay;
     const columns = [
-      time && `${timeOfDay}${time.latest - time.earliest > TIME_UNCERTAINTY_THRESHOLD_MS ? margin : ""}`,
+      time && `${timeOfDay}${time.latest - time.earliest > TIME_UNCERTAINTY_THRESHOLD_MS ? errorMarginText : ""}`,
       revision === undefined ? undefined : `rev ${revision}`,
       subject,
       writer === undefined ? action : `${action} by ${writer}`,
     ];
-    const details = [...(note === undefined ? [] : [`(${note})`]), ...differences.flatMap(differenceLines)];
+    const detailLines = [...(note === undefined ? [] : [`(${note})`]), ...differences.flatMap(differenceLines)];
     return textLines([
-      ...heading,
+      ...dayHeading,
       columns.filter(Boolean).join("  "),
-      ...details.map((line) => `    ${line}`),
+      ...detailLines.map((line) => `    ${line}`),
     ]);
   }
 
   gap({ after, until, reason, time }: TimedGap): Uint8Array {
-    const revisions = after + 1 === until ? `revision ${until}` : `revisions ${after + 1} to ${until}`;
-    const period =
+    const revisionsText = after + 1 === until ? `revision ${until}` : `revisions ${after + 1} to ${until}`;
+    const periodText =
       time === undefined ? "" : ` (${formatUtcSecond(time.earliest)} to ${formatUtcSecond(time.latest)})`;
     return textLines([
-      `GAP: the changes of ${revisions}${period} are unknown. ${reason.replace(/\.?$/, ".")}`,
+      `GAP: the changes of ${revisionsText}${periodText} are unknown. ${reason.replace(/\.?$/, ".")}`,
     ]);
   }
 
@@ -107,9 +109,9 @@ export const JSON_OUTPUT: ChangeOutput = {
 /**
  * Returns the hints that are printed after the changes, such as what was left out.
  *
- * @param hasEnd True if `--until` was given, so that later changes may exist.
+ * @param hasUntilFlag True if `--until` was given, so that later changes may exist.
  */
-export function closingHints({ report, undo }: ChangesSummary, hasEnd: boolean): string[] {
+export function closingHints({ report, undo }: ChangesSummary, hasUntilFlag: boolean): string[] {
   const { counts, noise, noiseFields, hasHidden, gaps } = report;
   const noChangesText = gaps === 0 ? "No changes were found." : "No changes were found outside the gaps.";
   const hints = counts.created + counts.modified + counts.deleted === 0 ? [noChangesText] : [];
@@ -127,7 +129,7 @@ export function closingHints({ report, undo }: ChangesSummary, hasEnd: boolean):
   const undoHints = [
     "The undo shows its plan, and writes only with --yes.",
     ...(undo.isWider ? ["It also puts back the other objects of the namespace."] : []),
-    ...(hasEnd ? ["It also undoes the changes after --until."] : []),
+    ...(hasUntilFlag ? ["It also undoes the changes after --until."] : []),
     ...(gaps > 0 ? ["It also undoes the changes in later gaps."] : []),
     ...(counts.created > 0 ? ["It doesn't delete what was created."] : []),
   ];

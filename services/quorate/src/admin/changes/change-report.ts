@@ -19,11 +19,13 @@ export interface ShownChange extends Change, Pick<PastWrite, "key" | "revision" 
 export interface ReportOptions {
   readonly selection: ChangeSelection;
   readonly period: Period;
+  /** How the old and the new value of a key are compared. */
   readonly compare: Pick<CompareOptions, "showNoise" | "showSecrets" | "spansWrites">;
   /** Returns the times at which revisions were written, as far as the cluster knows them. */
   readonly timesOf: (revisions: readonly number[]) => Promise<ReadonlyMap<number, RevisionTime> | undefined>;
 }
 
+/** A changed key for which an undo command can be suggested. */
 export interface UndoableKey {
   readonly key: Uint8Array;
   /** The revision of the key's first change. */
@@ -63,13 +65,13 @@ export class ChangeReport {
   /** Returns the changes to show. */
   async add(writes: readonly PastWrite[]): Promise<ShownChange[]> {
     const { selection, compare, timesOf } = this.options;
-    const candidates = writes.filter((write) => !this.#countIfNoisyKey(write));
-    const revisions = [...new Set(candidates.flatMap(({ revision }) => revision ?? []))];
-    const times = revisions.length === 0 ? undefined : await timesOf(revisions);
+    const writesWithoutNoisyKeys = writes.filter((write) => !this.#countIfNoisyKey(write));
+    const revisions = [...new Set(writesWithoutNoisyKeys.flatMap(({ revision }) => revision ?? []))];
+    const timesByRevision = revisions.length === 0 ? undefined : await timesOf(revisions);
     const shownChanges: ShownChange[] = [];
-    for (const write of candidates) {
+    for (const write of writesWithoutNoisyKeys) {
       const { key, revision } = write;
-      const time = morePrecise(write.time, times?.get(revision ?? 0));
+      const time = morePrecise(write.time, timesByRevision?.get(revision ?? 0));
       if (time !== undefined && !this.#mayBeInPeriod(time)) continue;
       const change = describeChange(write, {
         ...compare,
@@ -87,16 +89,13 @@ export class ChangeReport {
     return shownChanges;
   }
 
-  /**
-   * Counts a write as noise, and returns true, if its key is that of a Kubernetes lease or event. This check
-   * filters out most writes before their values are decoded or their times fetched.
-   */
+  /** Returns true if the write is to a Kubernetes Lease or Event, and counts it as omitted noise. This check filters out most writes before their values are decoded or their times fetched. */
   #countIfNoisyKey({ key }: PastWrite): boolean {
     const { selection, compare } = this.options;
     const registryKey = compare.showNoise ? undefined : parseRegistryKey(key, selection.kubernetesPrefix);
-    const noise = registryKey && noiseOfKey(registryKey);
-    if (noise !== undefined) this.noise[noise] += 1;
-    return noise !== undefined;
+    const noiseKind = registryKey && noiseOfKey(registryKey);
+    if (noiseKind !== undefined) this.noise[noiseKind] += 1;
+    return noiseKind !== undefined;
   }
 
   #mayBeInPeriod({ earliest, latest }: RevisionTime): boolean {

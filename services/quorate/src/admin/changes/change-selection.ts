@@ -18,7 +18,9 @@ import type { KeySelection } from "../past/cluster-reads";
 
 export interface SelectionFlags extends KeyFlags {
   readonly kubernetesNamespace?: string;
+  /** The kind of Kubernetes object, such as Deployment. */
   readonly kind?: string;
+  /** The name of the Kubernetes object. */
   readonly name?: string;
 }
 
@@ -27,14 +29,14 @@ export interface ChangeSelection extends KeySelection {
   readonly parts: readonly KeyRange[];
   /** The Kubernetes API server's key prefix, such as `/registry/`. */
   readonly kubernetesPrefix: string;
-  /** Set if `--kind` names a built-in kind. */
+  /** The Kubernetes kind that `--kind` names, if it is a built-in kind and not a custom resource. */
   readonly builtInKind?: string | undefined;
   /**
    * True if only Kubernetes Leases or Events are selected. Their changes are normally hidden as noise, but
    * are shown in this case.
    */
   readonly isAllNoise: boolean;
-  /** A second filter for custom resources, whose kind is known only once the value is decoded. */
+  /** Returns whether an object has the kind that `--kind` names. This filter is needed for custom resources, whose kind is known only once the value is decoded. */
   readonly hasKind?: (key: string, kind: string | undefined) => boolean;
 }
 
@@ -42,7 +44,7 @@ export interface ChangeSelection extends KeySelection {
  * The Kubernetes resources that get nearly all writes of a cluster, in key order. If one namespace is
  * selected, these resources are fetched only for that namespace.
  */
-const BUSY_RESOURCES = ["events", "leases", "minions", "pods"];
+const WRITE_HEAVY_RESOURCES = ["events", "leases", "minions", "pods"];
 
 /**
  * Returns the keys that the command's arguments select.
@@ -98,22 +100,22 @@ function isNoisePrefix(key: Uint8Array): boolean {
 /**
  * Returns the key ranges to read, in key order.
  *
- * @param path Where a built-in kind is stored, if only that kind is selected.
+ * @param builtInKindPath Where a built-in kind is stored, if only that kind is selected.
  */
 function rangesToRead(
   registryPrefix: string,
-  path: string | undefined,
+  builtInKindPath: string | undefined,
   namespace: string | undefined,
 ): KeyRange[] {
   if (namespace === undefined)
-    return [prefix(path === undefined ? registryPrefix : `${registryPrefix}${path}/`)];
-  if (path === "namespaces") return [exactly(`${registryPrefix}${path}/${namespace}`)];
-  if (path !== undefined) return [prefix(`${registryPrefix}${path}/${namespace}/`)];
+    return [prefix(builtInKindPath === undefined ? registryPrefix : `${registryPrefix}${builtInKindPath}/`)];
+  if (builtInKindPath === "namespaces") return [exactly(`${registryPrefix}${builtInKindPath}/${namespace}`)];
+  if (builtInKindPath !== undefined) return [prefix(`${registryPrefix}${builtInKindPath}/${namespace}/`)];
   // Any resource type may have keys in the namespace, even a type whose CRD was deleted. So read all keys,
   // except that the write-heavy resources are limited to this namespace.
   const ranges: KeyRange[] = [];
   let nextRangeStart = utf8(registryPrefix);
-  for (const resource of BUSY_RESOURCES) {
+  for (const resource of WRITE_HEAVY_RESOURCES) {
     const busyResourcePrefix = utf8(`${registryPrefix}${resource}/`);
     ranges.push(
       between(nextRangeStart, busyResourcePrefix),

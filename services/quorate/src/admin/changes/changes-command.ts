@@ -37,6 +37,7 @@ interface RunContext {
   readonly selection: ChangeSelection;
   readonly period: Period;
   readonly client: QuorateClient;
+  /** The progress bar on standard error. */
   readonly bar: ProgressBar;
 }
 
@@ -111,11 +112,11 @@ async function showChanges(
     }
     const sinceRevision =
       period.since !== undefined && "revision" in period.since ? period.since.revision : undefined;
-    const undo = undoAdvice(command, selection, report, ({ revision }) => {
+    const undoSuggestion = undoAdvice(command, selection, report, ({ revision }) => {
       const firstChangedRevision = isSnapshot ? sinceRevision : revision;
       return firstChangedRevision === undefined ? undefined : firstChangedRevision - 1;
     });
-    const summary = { report, undo, isSnapshot };
+    const summary = { report, undo: undoSuggestion, isSnapshot };
     await printChunks([output.end(summary)]);
     if (
       flags.kind !== undefined &&
@@ -137,9 +138,9 @@ async function showChanges(
  *
  * @throws {CommandError}
  */
-function refuseMissingPath(from: string | undefined): void {
-  if (from !== undefined && !from.includes("://") && !existsSync(from))
-    throw new CommandError(`Cannot find ${from}. --from takes a snapshot of etcd, or a store of backups.`);
+function refuseMissingPath(fromFlag: string | undefined): void {
+  if (fromFlag !== undefined && !fromFlag.includes("://") && !existsSync(fromFlag))
+    throw new CommandError(`Cannot find ${fromFlag}. --from takes a snapshot of etcd, or a store of backups.`);
 }
 
 /**
@@ -164,8 +165,8 @@ async function* readChangesFromHistory(
   cluster: string | undefined,
 ): AsyncGenerator<PastItem, void> {
   const { flags, selection, period, client, bar } = context;
-  const span = await resolveRevisionSpan(period, selection, client);
-  const isEtcd = (await fetchRevisionTimes([span.until], client)) === undefined;
+  const revisionSpan = await resolveRevisionSpan(period, selection, client);
+  const isEtcd = (await fetchRevisionTimes([revisionSpan.until], client)) === undefined;
   if (isEtcd && flags.from !== undefined)
     throw new CommandError(
       `${hideQuotedCredentials(flags.from)} is no file. At an etcd, --from takes the file of one snapshot.`,
@@ -180,21 +181,21 @@ async function* readChangesFromHistory(
       context,
       `The history up to revision ${revision} is compacted. For earlier changes, give --since or --from.`,
     );
-  let backups: Promise<BackupChoice> | undefined;
+  let cachedBackupChoice: Promise<BackupChoice> | undefined;
   yield* pastWrites(
     {
-      span,
+      span: revisionSpan,
       selection,
       since: period.since,
       onHistoryStart: (flags.since ?? flags.from) === undefined ? warnOfCompactedHistory : undefined,
       findBackups: (reason) => {
         bar.clear();
-        return (backups ??= findBackupsToRead(flags, cluster, reason));
+        return (cachedBackupChoice ??= findBackupsToRead(flags, cluster, reason));
       },
       onProgress: (revision) =>
         bar.show(
-          `revision ${revision} of ${span.until}`,
-          (revision - span.after) / (span.until - span.after),
+          `revision ${revision} of ${revisionSpan.until}`,
+          (revision - revisionSpan.after) / (revisionSpan.until - revisionSpan.after),
         ),
     },
     client,

@@ -17,7 +17,9 @@ export interface Compaction {
 /** The watch stream that delivers the past events of one selected key range. */
 interface RangeStream {
   readonly batches: AsyncIterator<readonly WatchEvent[], void>;
+  /** The events of the current batch. */
   events: readonly WatchEvent[];
+  /** The index in `events` of the next event to consume. */
   nextIndex: number;
   /** The revision of the last event that was consumed. */
   reached: number;
@@ -94,10 +96,7 @@ async function refillStream(stream: RangeStream): Promise<boolean> {
   return true;
 }
 
-/**
- * Returns the stream whose next event has the lowest revision. A stream that has hit a compaction counts as
- * its last revision + 0.5, so the other streams deliver all events of that revision first.
- */
+/** Returns the stream whose next event has the lowest revision. A stream that has hit a compaction has no next event. It is ranked at its last revision + 0.5, so that the other streams first deliver all their events of that revision. */
 function earliestStream(streams: readonly RangeStream[]): RangeStream {
   const nextRevision = (stream: RangeStream): number =>
     stream.events[stream.nextIndex]?.revision ?? stream.reached + 0.5;

@@ -19,11 +19,7 @@ export interface PastReadOptions {
   readonly span: RevisionSpan;
   readonly selection: ChangeSelection;
   readonly since: Moment | undefined;
-  /**
-   * Called with the compact revision if the start of the history is compacted. If this callback is set,
-   * earlier writes aren't read from the backups. The callback is set if the user gave neither `--since` nor
-   * `--from`.
-   */
+  /** Called with the compact revision if the oldest requested writes are compacted. If this callback is set, those writes are skipped, and not read from the backups. It is set if the user gave neither `--since` nor `--from`. */
   readonly onHistoryStart: ((revision: number) => void) | undefined;
   /**
    * Finds the cluster's backups.
@@ -56,14 +52,14 @@ export async function resolveRevisionSpan(
   const { revision: currentRevision } = await currentHeader(selection, client);
   if (hasTime(period) && (await fetchRevisionTimes([currentRevision], client)) === undefined)
     throw usageError(NO_TIMES_MESSAGE);
-  for (const moment of [since, until])
+  for (const timeOrRevision of [since, until])
     if (
-      moment !== undefined &&
-      "revision" in moment &&
-      moment.revision > currentRevision + Number(moment === since)
+      timeOrRevision !== undefined &&
+      "revision" in timeOrRevision &&
+      timeOrRevision.revision > currentRevision + Number(timeOrRevision === since)
     )
       throw new CommandError(
-        `There is no revision ${moment.revision} yet: the cluster is at ${currentRevision}.`,
+        `There is no revision ${timeOrRevision.revision} yet: the cluster is at ${currentRevision}.`,
       );
   const span = { after: EMPTY_STORE_REVISION, until: currentRevision };
   if (since !== undefined)
@@ -92,7 +88,7 @@ export async function* pastWrites(
   client: QuorateClient,
 ): AsyncGenerator<PastItem, void> {
   const { span, selection, onProgress } = options;
-  const since = options.since !== undefined && "time" in options.since ? options.since.time : undefined;
+  const sinceTime = options.since !== undefined && "time" in options.since ? options.since.time : undefined;
   for (let { after } = span; after < span.until;) {
     const compaction = yield* historyWrites({ after, until: span.until }, selection, client, onProgress);
     if (compaction === undefined) return;
@@ -111,6 +107,6 @@ export async function* pastWrites(
     });
     if (backupsOrError instanceof CommandError)
       yield { kind: "gap", gap: { ...compactedSpan, reason: backupsOrError.message } };
-    else yield* backupWrites(compactedSpan, { choice: backupsOrError, selection, since, client, onProgress });
+    else yield* backupWrites(compactedSpan, { choice: backupsOrError, selection, since: sinceTime, client, onProgress });
   }
 }

@@ -23,12 +23,12 @@ export async function* snapshotWrites(
   { after, until }: RevisionSpan,
   selection: ChangeSelection,
   client: Pick<QuorateClient, "pages">,
-  onCompared: (keys: number) => void,
+  onCompared: (keyCount: number) => void,
 ): AsyncGenerator<PastItem, void> {
   const snapshotKeys = snapshot.keysAt(after, selection);
   let nextSnapshotKey = snapshotKeys.next();
   let writes: PastWrite[] = [];
-  function* flush(): Generator<PastItem> {
+  function* flushWrites(): Generator<PastItem> {
     if (writes.length > 0) yield { kind: "writes", writes };
     writes = [];
   }
@@ -41,7 +41,7 @@ export async function* snapshotWrites(
       (key === undefined || compareBytes(nextSnapshotKey.value.key, key) < 0)
     ) {
       writes.push(toPastWrite(nextSnapshotKey.value, undefined));
-      if (writes.length >= DELETION_BATCH_SIZE) yield* flush();
+      if (writes.length >= DELETION_BATCH_SIZE) yield* flushWrites();
       nextSnapshotKey = snapshotKeys.next();
     }
   }
@@ -58,10 +58,10 @@ export async function* snapshotWrites(
           writes.push(toPastWrite(snapshotKeyValue, liveKeyValue));
       }
       onCompared(page.keyValues.length);
-      yield* flush();
+      yield* flushWrites();
     }
   yield* yieldDeletionsBefore(undefined);
-  yield* flush();
+  yield* flushWrites();
 }
 
 function toPastWrite(snapshotKeyValue: KeyValue | undefined, liveKeyValue: KeyValue | undefined): PastWrite {

@@ -15,7 +15,7 @@ export interface UndoAdvice {
  * The options of `quorate changes` that aren't passed on to `quorate undelete`, which lacks them or gives
  * them another meaning.
  */
-const UNSHARED_OPTIONS: ReadonlySet<string> = new Set([
+const OPTIONS_NOT_FOR_UNDELETE: ReadonlySet<string> = new Set([
   ...["since", "until", "kind", "name", "showSecrets", "showNoise", "writeOut"],
   ...["kubernetesNamespace", "prefix", "fromKey", "rangeEnd", "exact"],
 ]);
@@ -44,7 +44,7 @@ export function undoAdvice(
     const asOfRevision = revisionBefore(change);
     const otherFlags = [
       ...(asOfRevision === undefined ? [] : ["--as-of", `${asOfRevision}`]),
-      ...sharedArgs(command),
+      ...argsSharedWithUndelete(command),
     ];
     const keyArg = startKey === undefined ? [] : [bytesToArg(Buffer.from(startKey))];
     const args = keyArg[0]?.startsWith("-")
@@ -52,37 +52,37 @@ export function undoAdvice(
       : [...keyFlags, ...keyArg, ...otherFlags];
     return rewriteCommandLine(["undelete", ...args], [], []);
   };
-  const exactAdvice = (commands: readonly string[]): UndoAdvice => ({ commands, isWider: false });
-  if (firstUndoableKey === undefined) return exactAdvice([]);
-  const isFiltered = (flags.kind ?? flags.name) !== undefined;
+  const adviceForSelectedKeys = (commands: readonly string[]): UndoAdvice => ({ commands, isWider: false });
+  if (firstUndoableKey === undefined) return adviceForSelectedKeys([]);
+  const isFilteredByKindOrName = (flags.kind ?? flags.name) !== undefined;
   const isWholeStore = key === undefined && flags.kubernetesNamespace === undefined;
-  if ((isFiltered || isWholeStore) && undoableKeys.size <= SINGLE_KEYS_MAX)
-    return exactAdvice(
+  if ((isFilteredByKindOrName || isWholeStore) && undoableKeys.size <= SINGLE_KEYS_MAX)
+    return adviceForSelectedKeys(
       [...undoableKeys.values()].map((undoableKey) => buildUndeleteCommand([], undoableKey.key, undoableKey)),
     );
   if (selection.builtInKind !== undefined && flags.name === undefined)
-    return exactAdvice([buildUndeleteCommand(["--prefix"], selection.parts[0]!.start)]);
+    return adviceForSelectedKeys([buildUndeleteCommand(["--prefix"], selection.parts[0]!.start)]);
   if (flags.kubernetesNamespace !== undefined)
     return {
       commands: [buildUndeleteCommand(["--kubernetes-namespace", flags.kubernetesNamespace], key)],
-      isWider: isFiltered,
+      isWider: isFilteredByKindOrName,
     };
-  // Rewinding a whole cluster is too drastic to suggest.
-  if (isFiltered || key === undefined) return { commands: [], isWider: true };
+  // No command is suggested here, because it would rewind the whole cluster, which is too drastic.
+  if (isFilteredByKindOrName || key === undefined) return { commands: [], isWider: true };
   const rangeFlags = [
     ...(flags.prefix === true ? ["--prefix"] : []),
     ...(flags.fromKey === true ? ["--from-key"] : []),
     ...(flags.rangeEnd === undefined ? [] : ["--range-end", bytesToArg(Buffer.from(flags.rangeEnd))]),
   ];
-  return exactAdvice([buildUndeleteCommand(rangeFlags, key)]);
+  return adviceForSelectedKeys([buildUndeleteCommand(rangeFlags, key)]);
 }
 
 /** Returns the flags for the connection and the backups, as the user gave them. */
-function sharedArgs(command: Command): string[] {
+function argsSharedWithUndelete(command: Command): string[] {
   return command.options.flatMap((option) => {
     const name = option.attributeName();
     const value = command.getOptionValue(name) as string | number | boolean;
-    if (UNSHARED_OPTIONS.has(name) || command.getOptionValueSource(name) !== "cli") return [];
+    if (OPTIONS_NOT_FOR_UNDELETE.has(name) || command.getOptionValueSource(name) !== "cli") return [];
     if (option.required) return [option.long!, `${value}`];
     return option.optional ? [`${option.long!}=${value}`] : [option.long!];
   });

@@ -29,7 +29,9 @@ import { wholeNumber } from "../../terminal/whole-number";
 const DEFAULT_FSYNC_MEASUREMENT_MS = 1000;
 
 interface PlanWithFindings {
+  /** The list of what must be checked for the process. */
   readonly plan: CheckPlan;
+  /** What was already found while the process's options were parsed. */
   readonly findings: readonly Finding[];
 }
 
@@ -79,12 +81,12 @@ export function checkProgram(): Command {
     .argument("[process and its flags...]")
     .action(async (args: readonly string[], flags: { readonly output: string; readonly syncMs: string }) => {
       const format = parseFindingsFormat(flags.output);
-      const syncMs = wholeNumber("--sync-ms", flags.syncMs.trim() || "0", { max: 60_000 });
+      const fsyncMeasurementMs = wholeNumber("--sync-ms", flags.syncMs.trim() || "0", { max: 60_000 });
       const [firstArg = ""] = args;
       const startsWithServiceName = Object.keys(CHECK_PLANNERS).includes(firstArg);
       const service = startsWithServiceName ? (firstArg as CheckPlan["service"]) : "member";
       const { plan, findings } = buildPlan(service, startsWithServiceName ? args.slice(1) : args);
-      const allFindings = [...findings, ...(await runChecks(plan, syncMs))];
+      const allFindings = [...findings, ...(await runChecks(plan, fsyncMeasurementMs))];
       process.stdout.write(renderFindings(allFindings, format));
       process.exitCode = exitCodeOf(allFindings);
     });
@@ -107,12 +109,12 @@ function buildPlan(service: CheckPlan["service"], argv: readonly string[]): Plan
 }
 
 function createCheckPlanner<Options>(
-  parse: Parser<Options>,
+  parseOptions: Parser<Options>,
   buildCheckPlan: (options: Options) => CheckPlan,
 ): (argv: readonly string[]) => PlanWithFindings {
   return (argv) => {
-    const plan = buildCheckPlan(parse(argv, process.env));
-    const warnings = variableWarnings(unknownVariables(process.env, parse.variables));
+    const plan = buildCheckPlan(parseOptions(argv, process.env));
+    const warnings = variableWarnings(unknownVariables(process.env, parseOptions.variables));
     return { plan, findings: [ok("options", "understood"), ...warnings.map(optionWarning)] };
   };
 }

@@ -1,6 +1,4 @@
-// A broker keeps routing requests to an unresponsive gateway until that gateway has missed its pings. The
-// client library fails over by itself, but a plain NATS client can't. This file checks, as far as a client
-// can see, that the brokers follow the advice in docs/tasks/existing-nats.md.
+// A broker keeps routing requests to an unresponsive gateway until that gateway has missed its pings. Quorate's client library fails over by itself, but a plain NATS client can't. So docs/tasks/existing-nats.md advises frequent pings. This file checks the brokers' ping settings, as far as a client can see them.
 import { maxOf } from "@quorate/base";
 import type { GatewayFacts, Overview } from "@quorate/inspection";
 import { ok, warning, type Finding } from "@quorate/options";
@@ -21,12 +19,12 @@ const VERSIONS_THAT_SKIP_PINGS = /^2\.\d\./;
  * Returns the findings about the brokers' ping intervals. The cluster overview includes the needed details
  * only for the root user.
  *
- * @param measure Measures the ping interval of each reachable broker. Measuring takes seconds, so it is done
+ * @param measurePingIntervals Measures the ping interval of each reachable broker. Measuring takes seconds, so it is done
  *   only if the result matters.
  */
 export async function brokerPingFindings(
   { details, serviceCounts }: Overview,
-  measure: () => Promise<readonly PingInterval[]>,
+  measurePingIntervals: () => Promise<readonly PingInterval[]>,
 ): Promise<Finding[]> {
   const gateways = details?.gateways ?? [];
   // With a single gateway, pings don't matter: the broker has no other gateway to route requests to.
@@ -35,16 +33,16 @@ export async function brokerPingFindings(
   if (outdatedBrokerFinding !== undefined) return [outdatedBrokerFinding];
   // A member configures the ping interval of its embedded broker itself, so there is nothing to check.
   if (gateways.some(({ ownBrokerUrls }) => ownBrokerUrls !== undefined)) return [];
-  return [intervalFinding(await measure(), serviceCounts.brokers)];
+  return [intervalFinding(await measurePingIntervals(), serviceCounts.brokers)];
 }
 
 function oldBrokerFinding(gateways: readonly GatewayFacts[]): Finding | undefined {
-  const names = gateways.flatMap(({ name, security }) =>
+  const affectedGatewayNames = gateways.flatMap(({ name, security }) =>
     VERSIONS_THAT_SKIP_PINGS.test(security.brokerVersion ?? "") ? name : [],
   );
-  if (names.length === 0) return undefined;
+  if (affectedGatewayNames.length === 0) return undefined;
   return warning(FINDING_SUBJECT, {
-    text: `the broker of ${names.join(", ")} is older than 2.10, so ${CONSEQUENCE_TEXT}, perhaps without end`,
+    text: `the broker of ${affectedGatewayNames.join(", ")} is older than 2.10, so ${CONSEQUENCE_TEXT}, perhaps without end`,
     remedy: "Upgrade to nats-server 2.10 or newer.",
   });
 }
@@ -54,8 +52,8 @@ function intervalFinding(pingIntervals: readonly PingInterval[], brokersInUse: n
   const intervalSecondsByBroker = new Map(
     pingIntervals.map(({ broker, intervalMs }) => [broker, Math.round(intervalMs / 1000)]),
   );
-  const slowBrokers = [...intervalSecondsByBroker].flatMap(([broker, interval]) =>
-    1000 * interval > PING_INTERVAL_MS_MAX ? broker : [],
+  const slowBrokers = [...intervalSecondsByBroker].flatMap(([broker, intervalSeconds]) =>
+    1000 * intervalSeconds > PING_INTERVAL_MS_MAX ? broker : [],
   );
   if (slowBrokers.length > 0)
     return warning(FINDING_SUBJECT, {

@@ -42,10 +42,7 @@ export interface DiagnosisInput {
   /** The cluster overview. `undefined` for etcd, which has none. */
   readonly overview: Overview | undefined;
   readonly members: readonly ExaminedMember[];
-  /**
-   * The active alarms. They are fetched separately only if the cluster has no overview, which would include
-   * them.
-   */
+  /** The active alarms. This field is filled only if the cluster has no overview, because an overview includes the alarms. */
   readonly alarms: readonly Alarm[];
   /** The backup agent's status, or the reason why no agent responds. `undefined` if no agent was queried. */
   readonly backups: BackupFacts | { readonly failure: string } | undefined;
@@ -67,38 +64,37 @@ const SORT_RANK_BY_STATE: Readonly<Record<Finding["state"], number>> = { error: 
  * `findProblems`, which the web UI also uses. This file adds the "ok" findings, and the problems that only
  * `quorate doctor` can detect.
  */
-export function diagnose(input: DiagnosisInput): Finding[] {
-  const overview = input.overview ?? overviewFromStatuses(input);
+export function diagnose(clusterFacts: DiagnosisInput): Finding[] {
+  const overview = clusterFacts.overview ?? overviewFromStatuses(clusterFacts);
   const { members } = overview;
-  // Without an overview, a member that can't be queried from here may still be running. So such a member is
-  // excluded from the search for problems.
+  // Without an overview, a member that this command can't query may still be running. So such a member is left out of the search for problems.
   const membersWithKnownState = members.filter(
     ({ state, isUnstarted }) => state !== undefined || isUnstarted,
   );
   const witness = summarizeWitness(members);
   const sites = groupBySite(members);
-  const standbySites = sites.filter(({ standby }) => standby).map(({ name }) => name);
+  const standbySiteNames = sites.filter(({ standby }) => standby).map(({ name }) => name);
   const findings = [
-    majorityFinding(overview, input),
-    ...(input.overview
-      ? [...faultToleranceFindings(input.overview), ...gatewayChoiceFindings(input.overview)]
+    majorityFinding(overview, clusterFacts),
+    ...(clusterFacts.overview
+      ? [...faultToleranceFindings(clusterFacts.overview), ...gatewayChoiceFindings(clusterFacts.overview)]
       : []),
-    ...(input.overview
+    ...(clusterFacts.overview
       ? findProblems(overview)
       : findProblems(
           { ...overview, members: membersWithKnownState },
           { hasLeader: true, hasAutoHeal: undefined },
         )),
-    ...input.members.flatMap(clientAddressFindings),
+    ...clusterFacts.members.flatMap(clientAddressFindings),
     // Sites are always reported as "ok": if the topology can't survive the loss of a site, that is the
     // operator's choice.
     ...sites.map((site) => ok(`site ${site.name}`, siteText(site))),
     ...(witness ? [ok("witness", `${witness.address}: ${witnessText(witness, members)}`)] : []),
-    ...members.flatMap((member) => healthyFindings(member, standbySites)),
+    ...members.flatMap((member) => healthyFindings(member, standbySiteNames)),
     ...serviceFindings(overview),
-    ...backupFindings(input),
-    ...input.topologyAdvice.map((advice) => warning("members", advice)),
-    ...input.otherFindings,
+    ...backupFindings(clusterFacts),
+    ...clusterFacts.topologyAdvice.map((advice) => warning("members", advice)),
+    ...clusterFacts.otherFindings,
   ];
   const subjectsWithProblems = new Set(
     findings.filter(({ state }) => state !== "ok").map(({ subject }) => subject),
@@ -134,48 +130,44 @@ function overviewFromStatuses({ members, alarms }: DiagnosisInput): BasicOvervie
   };
 }
 
-function majorityFinding(overview: BasicOverview, input: DiagnosisInput): Finding {
-  const { voters, up: upVoterCount, margin: quorumMargin, state } = assessQuorum(overview.members);
-  const examinedVoters = input.members.filter(({ member }) =>
+function majorityFinding(overview: BasicOverview, clusterFacts: DiagnosisInput): Finding {
+  const { voters: voterCount, up: upVoterCount, margin: tolerableVoterLosses, state } = assessQuorum(overview.members);
+  const examinedVoters = clusterFacts.members.filter(({ member }) =>
     hasVote({ role: roleOfLearnerFlag(member.isLearner) }),
   );
   const unqueryableCount = examinedVoters.filter(cannotBeQueried).length;
-  if (input.overview === undefined && unqueryableCount > 0)
+  if (clusterFacts.overview === undefined && unqueryableCount > 0)
     return ok(
       "majority",
-      `there is a leader; ${unqueryableCount} of ${voters} voters have no client address to ask`,
+      `there is a leader; ${unqueryableCount} of ${voterCount} voters have no client address to ask`,
     );
   const respondingCount = examinedVoters.filter(
     ({ status, overviewEntry }) => (status ?? overviewEntry?.state) !== undefined,
   ).length;
-  const voterCountText = `${upVoterCount} of ${voters} voters ${upVoterCount === respondingCount ? "answer" : "can vote"}`;
-  // The cluster has a leader, so a majority of the voters is running, even though this command can't reach a
-  // majority.
-  if (input.overview === undefined && quorumMargin < 0)
+  const voterCountText = `${upVoterCount} of ${voterCount} voters ${upVoterCount === respondingCount ? "answer" : "can vote"}`;
+  // The cluster has a leader, so a majority of the voters must be running. This command just can't reach them, which is only a warning.
+  if (clusterFacts.overview === undefined && tolerableVoterLosses < 0)
     return warning("majority", {
       text: `only ${voterCountText} at their client addresses`,
       remedy: "Check that this machine reaches these addresses, and give --cacert for members with TLS.",
     });
-  if (quorumMargin < 0 && isMajority(upVoterCount, voters)) {
+  if (tolerableVoterLosses < 0 && isMajority(upVoterCount, voterCount)) {
     const text = `${voterCountText}, but no majority of them can reach each other`;
     return { subject: "majority", state, text, remedy: "Repair the network between them." };
   }
   const text =
-    quorumMargin < 0
+    tolerableVoterLosses < 0
       ? `only ${voterCountText}, so writes wait`
-      : `${voterCountText}, and the cluster survives the loss of ${quorumMargin === 0 ? "no" : quorumMargin} more ${quorumMargin === 1 ? "voter" : "voters"}`;
+      : `${voterCountText}, and the cluster survives the loss of ${tolerableVoterLosses === 0 ? "no" : tolerableVoterLosses} more ${tolerableVoterLosses === 1 ? "voter" : "voters"}`;
   const remedyForTwoVoters = summarizeWitness(overview.members)
     ? "First follow the advice for the witness."
     : "Add a third voter.";
-  const remedyIfAllAreUp = voters > 2 ? "Repair the network between the voters." : remedyForTwoVoters;
-  const remedy = upVoterCount === voters ? remedyIfAllAreUp : "First follow the advice for the other voters.";
+  const remedyIfAllAreUp = voterCount > 2 ? "Repair the network between the voters." : remedyForTwoVoters;
+  const remedy = upVoterCount === voterCount ? remedyIfAllAreUp : "First follow the advice for the other voters.";
   return { subject: "majority", state, text, ...(state !== "ok" && { remedy }) };
 }
 
-/**
- * Returns a finding about the fault tolerance of the whole cluster. Returns nothing if `majorityFinding` or
- * `findProblems` already reports that the cluster can't tolerate a failure.
- */
+/** Returns a finding about the fault tolerance of the whole cluster. Returns nothing if the cluster can't tolerate any failure, because `majorityFinding` or `findProblems` already reports that. */
 function faultToleranceFindings(overview: Overview): Finding[] {
   if (assessQuorum(overview.members).margin <= 0 || singleServiceProblem(overview)) return [];
   const { text } = assessFaultTolerance(overview);
@@ -183,10 +175,7 @@ function faultToleranceFindings(overview: Overview): Finding[] {
   return [ok(FAULT_TOLERANCE, text)];
 }
 
-/**
- * Returns true if a started member's state can't be learned: the member has no gateway of its own to query,
- * and no cluster overview lists it.
- */
+/** Returns true if the member has started, but this command can't learn its state. That is so if the member has no gateway of its own to query, and no cluster overview lists it. */
 function cannotBeQueried({ member, status, failure, overviewEntry }: ExaminedMember): boolean {
   const hasGateway = member.clientUrls.length > 0 && (status ?? failure) !== undefined;
   return member.name !== "" && !hasGateway && overviewEntry === undefined;
@@ -203,18 +192,18 @@ function clientAddressFindings(examinedMember: ExaminedMember): Finding[] {
     return (status?.errors ?? []).map((text) =>
       warning(name, { text, remedy: "See the log of this member." }),
     );
-  const remedy = "If clients need TLS, give --endpoints with --cacert, --cert and --key.";
+  const tlsRemedy = "If clients need TLS, give --endpoints with --cacert, --cert and --key.";
   const advice = overviewEntry
     ? {
         text: `it runs, but can't be asked at its client address: ${failure}`,
         remedy:
           overviewEntry.peerUrls.length === 0
-            ? `Check that a gateway runs at this address. ${remedy}`
-            : remedy,
+            ? `Check that a gateway runs at this address. ${tlsRemedy}`
+            : tlsRemedy,
       }
     : {
         text: `it can't be asked from here: ${failure}`,
-        remedy: `Check on its machine whether it runs. ${remedy}`,
+        remedy: `Check on its machine whether it runs. ${tlsRemedy}`,
       };
   return [warning(name, advice)];
 }
@@ -225,10 +214,10 @@ function clientAddressFindings(examinedMember: ExaminedMember): Finding[] {
  */
 function healthyFindings(
   { name, role, isSpare, isStandby, site = "", state }: MemberOverview,
-  standbySites: readonly string[],
+  standbySiteNames: readonly string[],
 ): Finding[] {
   if (state === undefined) return [];
-  const spareText = standbySites.includes(site)
+  const spareText = standbySiteNames.includes(site)
     ? "spare that replaces no voter until its site votes"
     : "spare";
   const roleText = {
@@ -246,10 +235,7 @@ function healthyFindings(
   ];
 }
 
-/**
- * Returns two kinds of "ok" findings: the running instances of each service that is deployed as a separate
- * process, and the credentials that don't need renewal yet.
- */
+/** Returns two kinds of "ok" findings. The first kind lists the running instances of each service that runs as a separate process. The second kind lists the credentials that don't need renewal yet. */
 function serviceFindings({ details, time }: BasicOverview): Finding[] {
   const { services = [], credentials = [] } = details ?? {};
   const separateServiceKinds = new Set(

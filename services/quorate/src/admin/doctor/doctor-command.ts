@@ -47,6 +47,7 @@ interface ClusterResponses {
   readonly status: MemberStatus | undefined;
   /** The cluster overview. etcd has none. */
   readonly overview: Overview | undefined;
+  /** The results of the status requests to the members' client addresses. */
   readonly probes: readonly StatusProbe[];
 }
 
@@ -65,7 +66,7 @@ export function doctorCommand(): Command {
         const listedMembers = hasLeader ? await client.members() : undefined;
         const probes = await probeMembers(listedMembers ?? overview?.members ?? [], flags, overview);
         const responses = { status, overview, probes };
-        const [clusterFindings, splitBrain, keptWriteWarnings] = await Promise.all([
+        const [clusterFindings, splitBrainFinding, keptWriteWarnings] = await Promise.all([
           listedMembers
             ? examineCluster(client, listedMembers, responses, flags, connection)
             : leaderlessFindings(responses),
@@ -75,11 +76,11 @@ export function doctorCommand(): Command {
             ),
           keptWritesFindings(client, overview),
         ]);
-        const isAlreadyReported = clusterFindings.some(
-          ({ subject, state }) => subject === splitBrain?.subject && state === "error",
+        const isSplitBrainAlreadyReported = clusterFindings.some(
+          ({ subject, state }) => subject === splitBrainFinding?.subject && state === "error",
         );
         return [
-          ...(splitBrain === undefined || isAlreadyReported ? [] : [splitBrain]),
+          ...(splitBrainFinding === undefined || isSplitBrainAlreadyReported ? [] : [splitBrainFinding]),
           ...clusterFindings,
           ...keptWriteWarnings,
         ];
@@ -159,18 +160,18 @@ async function examineCluster(
     overview?.details?.backups ?? fetchBackupStatus(flags, connection),
     clusterAdvice(listedMembers, connection, responses.status),
   ]);
-  // Several raft-nodes may advertise one gateway.
-  const urls = [
+  // Remove duplicates, because several raft-nodes may advertise the client URL of the same gateway.
+  const reachableClientUrls = [
     ...new Set(members.flatMap(({ member, failure }) => (failure === undefined ? member.clientUrls : []))),
   ];
   const [clockFindings, certificateFindings, pingFindings] = await Promise.all([
-    checkClocks(urls),
+    checkClocks(reachableClientUrls),
     checkServedCertificates(
-      urls.filter((url) => !lacksClientCertificate(url, flags, overview)),
+      reachableClientUrls.filter((url) => !lacksClientCertificate(url, flags, overview)),
       withEtcdctlVariables(flags, process.env),
       Date.now(),
     ),
-    // `quorate dev` configures its broker itself.
+    // The pings aren't checked for `quorate dev`, which configures its broker itself.
     overview === undefined || connection.isDevelopment || overview.serviceCounts.isDevelopment
       ? []
       : brokerPingFindings(overview, async () =>
@@ -179,13 +180,10 @@ async function examineCluster(
   ]);
   // The overview includes quotas only for root. For other users, list the quotas that they may see.
   const quotaFindings = overview?.details?.quotas ? [] : fullQuotaProblems(await readGauges(client));
-  const security = securityFindings({
+  const securityCheckFindings = securityFindings({
     hasUsers: await isAuthEnabled(client),
     gateways: overview?.details?.gateways,
-    // The members that are expected to have a gateway with the member's name. These are the `quorate member`
-    // processes, which are recognized by their HTTP or Unix peer URLs. A member that is down is skipped,
-    // because it has its own finding. A raft-node is skipped too: it reports no peer URL in the overview,
-    // even if `member add` listed a URL for it.
+    // The members that are expected to have a gateway with the member's name. These are the `quorate member` processes, which are recognized by their HTTP or Unix peer URLs. A member that is down is skipped, because another finding reports it. A separate raft-node is skipped too. It is recognized by having no peer URL in the overview, even if `member add` gave it one.
     memberNames: members
       .filter(
         ({ overviewEntry }) =>
@@ -207,14 +205,11 @@ async function examineCluster(
       topologyAdvice,
       otherFindings: [...clockFindings, ...certificateFindings, ...quotaFindings, ...pingFindings],
     }),
-    ...security,
+    ...securityCheckFindings,
   ];
 }
 
-/**
- * Returns true if the store has a key that every Kubernetes API server writes. Returns false if this user may
- * not read that key.
- */
+/** Returns true if the cluster is the datastore of Kubernetes. The test is a key that every Kubernetes API server writes. Returns false if this user may not read that key. */
 function servesKubernetes(client: QuorateClient): Promise<boolean> {
   return client.get("/registry/namespaces/kube-system").then(Boolean, () => false);
 }

@@ -1,5 +1,4 @@
-// A member logs a warning for each client that aborts a TLS handshake. Running `doctor` on a healthy cluster
-// must not cause such warnings.
+// This file always completes its TLS handshakes. A member logs a warning for each client that aborts a handshake, and running `doctor` on a healthy cluster must not cause such warnings.
 import type { X509Certificate } from "node:crypto";
 import { parseListenUrl, withoutZone } from "@quorate/options";
 import { lacksTrustedCa, TlsDialer, TlsFilesError, type CertificateFiles } from "@quorate/tls";
@@ -19,13 +18,13 @@ export interface Handshake {
 export async function probeTls(
   url: string,
   files: CertificateFiles,
-  expects: "server" | "anybody",
+  acceptedPeer: "server" | "anybody",
 ): Promise<Handshake | undefined> {
   let dialer: TlsDialer;
   try {
-    dialer = new TlsDialer({ files, expects }, {});
+    dialer = new TlsDialer({ files, expects: acceptedPeer }, {});
   } catch (error) {
-    // The finding about the member already names the bad file.
+    // A certificate or key file is unusable. That isn't reported here, because the finding about the member already names the file.
     if (error instanceof TlsFilesError) return undefined;
     throw error;
   }
@@ -38,7 +37,7 @@ export async function probeTls(
       socket.resume().end();
     });
     socket.setTimeout(HANDSHAKE_TIMEOUT_MS, () => socket.destroy());
-    socket.on("error", () => undefined); // "close" follows
+    socket.on("error", () => undefined); // the "close" event follows, and resolves the promise
     socket.on("close", () => resolve(undefined));
   });
 }

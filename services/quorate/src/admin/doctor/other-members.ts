@@ -15,10 +15,7 @@ export interface StatusProbe {
   readonly status: MemberStatus | undefined;
   /** Why there is no status. */
   readonly failure: string | undefined;
-  /**
-   * True if the address uses TLS, and the user gave no CA or no client certificate. The failure is then not
-   * the member's fault.
-   */
+  /** True if the request failed because the address uses TLS, and the user gave no CA or no client certificate. The failure is then not the member's fault. */
   readonly needsTlsFiles?: boolean;
 }
 
@@ -84,6 +81,7 @@ export function fetchOverviewAt(url: string, flags: ConnectionFlags): Promise<Ov
   return withClientAt(url, flags, (client) => client.inspection.overview()).catch(() => undefined);
 }
 
+/** Describes another cluster in a split-brain message, by how its data relate to those of this cluster. */
 const RELATION_TEXTS: Readonly<Record<Relation, string>> = {
   unrelated: "which has other data",
   equal: "which has the same data",
@@ -95,56 +93,50 @@ const RELATION_TEXTS: Readonly<Record<Relation, string>> = {
 /**
  * Detects a split brain: returns a problem if the responses come from more than one cluster.
  *
- * @param connected The responses of the connected member.
+ * @param connectedMemberResponses The responses of the connected member.
  * @param requestOverview Fetches the cluster overview from a URL. Without a URL, it asks the connected
  *   member.
  */
 export async function splitBrainProblem(
-  connected: { readonly status: MemberStatus; readonly overview: Overview | undefined },
+  connectedMemberResponses: { readonly status: MemberStatus; readonly overview: Overview | undefined },
   probes: readonly StatusProbe[],
   requestOverview: (url?: string) => Promise<Overview | undefined>,
 ): Promise<Problem | undefined> {
-  const { clusterId, leaderId, term } = connected.status;
-  const connectedMemberData = runningCopy(connected.status, connected.overview);
-  const connectedClusterLeader = leaderWithMajority(connected.overview);
+  const { clusterId, leaderId, term } = connectedMemberResponses.status;
+  const connectedMemberData = runningCopy(connectedMemberResponses.status, connectedMemberResponses.overview);
+  const connectedClusterLeader = leaderWithMajority(connectedMemberResponses.overview);
   const describeConflict = async ({ url, status }: StatusProbe): Promise<string | undefined> => {
     if (status === undefined) return undefined;
-    // Skip fetching the overview, which is expensive: a member with the same leader and term is very unlikely
-    // to be in another cluster.
+    // If the member has the same leader and term, it is very unlikely to be in another cluster. So skip the expensive request for its overview.
     if (status.clusterId === clusterId && status.leaderId === leaderId && status.term === term)
       return undefined;
     const overview = await requestOverview(url);
     const probedMemberData = runningCopy(status, overview);
     if (!isSameCluster(probedMemberData.lineage, connectedMemberData.lineage))
       return `${url} answers for cluster ${hexId(status.clusterId)}, ${RELATION_TEXTS[compareCopies(probedMemberData, connectedMemberData)]}`;
-    // Two separate clusters can have the same identity, if all disks were cloned or if the identity has no
-    // random nonce. So also look for a second leader. That leader proves a split brain only if it has a
-    // majority, because a deposed leader takes a moment to step down.
-    const leader = leaderWithMajority(overview);
-    if (connectedClusterLeader === undefined || leader === undefined || leader === connectedClusterLeader)
+    // Two separate clusters can have the same identity, if all disks were cloned or if the identity has no random nonce. So also look for a second leader. It proves a split brain only if it has a majority. Without one, it may be a deposed leader that is about to step down.
+    const probedClusterLeader = leaderWithMajority(overview);
+    if (connectedClusterLeader === undefined || probedClusterLeader === undefined || probedClusterLeader === connectedClusterLeader)
       return undefined;
     const isOwnLeaderUnchanged = leaderWithMajority(await requestOverview()) === connectedClusterLeader;
     return isOwnLeaderUnchanged ? `${url} has another leader, with a majority of its own` : undefined;
   };
-  const text = (await Promise.all(probes.map(describeConflict))).find((conflict) => conflict !== undefined);
-  return text === undefined
+  const conflictText = (await Promise.all(probes.map(describeConflict))).find((conflict) => conflict !== undefined);
+  return conflictText === undefined
     ? undefined
-    : { subject: "two clusters", state: "error", text, ...remedyFields({ kind: "choose-cluster" }) };
+    : { subject: "two clusters", state: "error", text: conflictText, ...remedyFields({ kind: "choose-cluster" }) };
 }
 
-/**
- * Returns a warning for each unresponsive member that holds quarantined writes which the cluster lacks. Such
- * a member cannot report those writes itself, so they are looked up in the event timeline.
- */
+/** Returns a warning for each unresponsive member that has set aside (quarantined) writes that the cluster lacks. Such a member can't report those writes itself, so they are looked up in the cluster's event timeline. */
 export async function keptWritesFindings(
   client: Pick<QuorateClient, "inspection">,
   overview: Overview | undefined,
 ): Promise<Finding[]> {
-  const unresponsive = overview?.members.filter(({ state }) => state === undefined) ?? [];
-  if (unresponsive.length === 0) return [];
+  const unresponsiveMembers = overview?.members.filter(({ state }) => state === undefined) ?? [];
+  if (unresponsiveMembers.length === 0) return [];
   // Ignore a failure of this request, so that the more important findings are still printed.
   const events = (await client.inspection.events().catch(() => undefined))?.events ?? [];
-  return unresponsive
+  return unresponsiveMembers
     .flatMap(
       ({ id }) => events.findLast(({ kind, memberId }) => kind === "writes-kept" && memberId === id) ?? [],
     )

@@ -21,8 +21,7 @@ const FINDING_SUBJECT = "security";
 /** Returns the security findings of `quorate doctor`. Anything that couldn't be checked is a warning too. */
 export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }: SecurityInput): Finding[] {
   const gatewaySettings = (gateways ?? []).map(({ name, security }) => ({ name, ...security }));
-  // If every client needs a certificate, etcd user authentication is optional. Kubernetes works this way, and
-  // keeps its own audit log.
+  // If every client needs a certificate, neither users nor an audit log are demanded. Kubernetes works this way, and keeps its own audit log.
   const reliesOnClientCertificates =
     hasUsers === false &&
     gatewaySettings.length > 0 &&
@@ -40,7 +39,7 @@ export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }
     ...(reliesOnClientCertificates
       ? []
       : [authenticationAdvice(hasUsers), auditAdvice(gatewaysWithoutAuditLog)]),
-    lastBackup?.encrypted === false ? UNENCRYPTED_BACKUPS : undefined,
+    lastBackup?.encrypted === false ? UNENCRYPTED_BACKUPS_ADVICE : undefined,
     ...outdatedVersionAdvice(
       "node",
       gatewaySettings.map(({ name, nodeVersion }) => [name, nodeVersion]),
@@ -58,19 +57,19 @@ export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }
   return [ok(FINDING_SUBJECT, `no address is open, ${accessControlText}, and the programs are current`)];
 }
 
-const UNENCRYPTED_BACKUPS: Advice = {
+const UNENCRYPTED_BACKUPS_ADVICE: Advice = {
   text: "backups are not encrypted, so whoever reads them has all keys",
   remedy: "Give the backup agent --encryption-key-file.",
 };
 
 function addressAdvice(
-  name: string,
+  gatewayName: string,
   { url, isFor }: OpenAddressFacts,
   isAuthEnabled: boolean,
 ): Advice | undefined {
-  const audienceText = isLocalUrl(url) ? "every user of that machine" : "whoever reaches it";
+  const whoHasAccessText = isLocalUrl(url) ? "every user of that machine" : "whoever reaches it";
   const openAddressAdvice = (capability: string, remedy: string): Advice => ({
-    text: `${url} of ${name} is open: ${audienceText} can ${capability}`,
+    text: `${url} of ${gatewayName} is open: ${whoHasAccessText} can ${capability}`,
     remedy,
   });
   if (isFor === "members")
@@ -85,16 +84,16 @@ function addressAdvice(
           isAuthEnabled ? "read metrics" : "read metrics, with prefixes of keys",
           "Use a firewall, or https:// with --trusted-ca-file.",
         );
-  const scheme = /^(?:nats|tls):/.test(url) ? "tls://" : "https://";
+  const tlsScheme = /^(?:nats|tls):/.test(url) ? "tls://" : "https://";
   if (!isAuthEnabled)
     return openAddressAdvice(
       "read and write all keys",
-      `Require mTLS (${scheme} and --trusted-ca-file), or turn on authentication.`,
+      `Require mTLS (${tlsScheme} and --trusted-ca-file), or turn on authentication.`,
     );
-  if (isLocalUrl(url) || url.startsWith(scheme)) return undefined;
+  if (isLocalUrl(url) || url.startsWith(tlsScheme)) return undefined;
   return {
-    text: `${url} of ${name} is open: it has no TLS, so passwords and values can be read on the network`,
-    remedy: `Use ${scheme} with --cert-file and --key-file.`,
+    text: `${url} of ${gatewayName} is open: it has no TLS, so passwords and values can be read on the network`,
+    remedy: `Use ${tlsScheme} with --cert-file and --key-file.`,
   };
 }
 
@@ -107,10 +106,10 @@ function authenticationAdvice(isAuthEnabled: boolean | undefined): Advice | unde
   };
 }
 
-function auditAdvice(names: readonly string[]): Advice | undefined {
-  if (names.length === 0) return undefined;
+function auditAdvice(gatewaysWithoutAuditLog: readonly string[]): Advice | undefined {
+  if (gatewaysWithoutAuditLog.length === 0) return undefined;
   return {
-    text: `there is no audit log on ${names.join(", ")}, so nobody can tell who changed a key`,
+    text: `there is no audit log on ${gatewaysWithoutAuditLog.join(", ")}, so nobody can tell who changed a key`,
     remedy: "Give --audit-log FILE.",
   };
 }

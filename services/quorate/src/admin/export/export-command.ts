@@ -36,7 +36,9 @@ interface ExportFlags extends OutputFlags, KeyFlags {
 
 interface ExportSummary {
   readonly revision: number;
+  /** The number of exported keys. */
   readonly keys: number;
+  /** The number of exported leases. */
   readonly leases: number;
 }
 
@@ -116,11 +118,11 @@ async function exportKeys(
   output: Output,
 ): Promise<ExportSummary> {
   const hash = createHash("sha256");
-  const write = async (text: string): Promise<void> => {
+  const writeAndHash = async (text: string): Promise<void> => {
     hash.update(text);
     await output.write(text);
   };
-  const writtenLeases = new Set<bigint>();
+  const writtenLeaseIds = new Set<bigint>();
   const progress = new ProgressLine(process.stderr);
   let revision = 0;
   let exportedKeyCount = 0;
@@ -132,41 +134,41 @@ async function exportKeys(
       if (range.end === undefined && totalKeyCount === 0)
         throw new CommandError("That key doesn't exist. For all keys that begin with it, add --prefix.");
       const header = { cluster: page.clusterId, revision, time: new Date().toISOString() };
-      await write(encodeHeader(header));
-      if (users !== undefined) await write(encodeUsers(users));
-      await write(quotas.map(encodeQuota).join(""));
+      await writeAndHash(encodeHeader(header));
+      if (users !== undefined) await writeAndHash(encodeUsers(users));
+      await writeAndHash(quotas.map(encodeQuota).join(""));
     }
-    await write(await encodePage(client, page, writtenLeases));
+    await writeAndHash(await encodePage(client, page, writtenLeaseIds));
     exportedKeyCount += page.keyValues.length;
     progress.add("exported", page.keyValues.length, totalKeyCount);
   }
   progress.end();
   await output.write(
-    encodeTrailer({ keys: exportedKeyCount, leases: writtenLeases.size, sha256: hash.digest("hex") }),
+    encodeTrailer({ keys: exportedKeyCount, leases: writtenLeaseIds.size, sha256: hash.digest("hex") }),
   );
-  return { revision, keys: exportedKeyCount, leases: writtenLeases.size };
+  return { revision, keys: exportedKeyCount, leases: writtenLeaseIds.size };
 }
 
 /**
  * Encodes a page of keys. Lines for the leases that no earlier page used come before the keys.
  *
- * @param writtenLeases The ids of the leases that are already written. This page's new leases are added to
+ * @param writtenLeaseIds The ids of the leases that are already written. This page's new leases are added to
  *   the set.
  */
 async function encodePage(
   client: QuorateClient,
   { keyValues }: KeyPage,
-  writtenLeases: Set<bigint>,
+  writtenLeaseIds: Set<bigint>,
 ): Promise<string> {
   const lines: string[] = [];
-  const newLeases = new Set(
-    keyValues.map(({ lease }) => lease).filter((lease) => lease !== 0n && !writtenLeases.has(lease)),
+  const newLeaseIds = new Set(
+    keyValues.map(({ lease }) => lease).filter((lease) => lease !== 0n && !writtenLeaseIds.has(lease)),
   );
-  await forEachConcurrently(newLeases, async (id) => {
+  await forEachConcurrently(newLeaseIds, async (id) => {
     const timeToLive = await withRetries((options) => client.timeToLive(id, options));
     const { grantedSeconds: grantedTtl = 0, remainingSeconds: remainingTtl = 0 } = timeToLive ?? {};
     lines.push(encodeLease({ id, grantedTtl, remainingTtl }));
   });
-  for (const id of newLeases) writtenLeases.add(id);
+  for (const id of newLeaseIds) writtenLeaseIds.add(id);
   return [...lines.sort(), ...keyValues.map(encodeKey)].join("");
 }

@@ -5,10 +5,13 @@ import * as z from "zod";
 import { base64 } from "../../output/kv-json";
 
 /**
- * The name of the export format, which is JSON Lines. The first line is the header. If there are users or
- * roles, the second line has all of them. One line for each quota follows. Then come the keys in byte order,
- * and each lease comes before its first key. The last line has the numbers of keys and leases, and the hash
- * of all lines before it, each including its `\n`. A file without this last line is incomplete.
+ * The name of the export format. An export is a JSON Lines file with these lines, in this order:
+ *
+ * - The header.
+ * - One line with all users and roles, if there are any.
+ * - One line for each quota.
+ * - One line for each key, in byte order. A lease's line comes before the first key with that lease.
+ * - The trailer, with the numbers of keys and leases, and the hash of all earlier lines, each including its `\n`. A file without the trailer is incomplete.
  */
 export const EXPORT_FORMAT = "quorate-export";
 /**
@@ -71,10 +74,7 @@ const keyLineSchema = z
     const { createRevision, modRevision, version, lease: leaseId = 0n } = line;
     return { key: keyBytes, value, createRevision, modRevision, version, lease: BigInt.asIntN(64, leaseId) };
   });
-/**
- * The schema of a key line that was written by hand or copied from an export. Unknown fields are rejected,
- * including `lease`.
- */
+/** The schema of a key line in a handwritten import file. Such a line may also be copied from an export, so the revision fields are allowed. All other fields are rejected, including `lease`. */
 const handwrittenKeySchema = z
   .strictObject({ ...keyAndValueFields, ...z.object(revisionFields).partial().shape })
   .transform((line, context) => {
@@ -89,10 +89,7 @@ const hexBytesSchema = z.hex().transform((value): Uint8Array => new Uint8Array(B
 const usersSchema = z.object({
   /** Whether authentication was enabled. */
   authentication: z.boolean(),
-  /**
-   * True if the exported cluster reported password hashes, which etcd doesn't. If so, a user without a hash
-   * really had no password.
-   */
+  /** True if the exported cluster reported password hashes. Quorate does, and etcd doesn't. If true, a user without a hash really had no password. */
   knowsPasswords: z.boolean().optional(),
   users: z.array(
     z.object({ name: z.string(), passwordHash: z.string().optional(), roles: z.array(z.string()) }),
@@ -128,12 +125,13 @@ const quotaSchema = z.object({
     watchers: quotaLimitSchema,
   }),
 });
-const anyLineSchema = z.looseObject({});
+const anyJsonObjectSchema = z.looseObject({});
 const trailerSchema = z.object({ keys: countSchema, leases: countSchema, sha256: z.hash("sha256") });
 
 export type ExportHeader = z.infer<typeof headerSchema>;
 export type ExportedUsers = z.infer<typeof usersSchema>;
 export type ExportedQuota = z.infer<typeof quotaSchema>;
+/** The last line of an export: the numbers of keys and leases, and the hash of all earlier lines. */
 export type ExportTrailer = z.infer<typeof trailerSchema>;
 
 export interface ExportedLease {
@@ -223,7 +221,7 @@ export function decodeHeader(line: string): ExportHeader {
  * @throws {z.ZodError} The line matches no known kind of line.
  */
 export function decodeLine(line: string): ExportLine {
-  const json = anyLineSchema.parse(JSON.parse(line));
+  const json = anyJsonObjectSchema.parse(JSON.parse(line));
   if ("sha256" in json) return { kind: "trailer", trailer: trailerSchema.parse(json) };
   if ("authentication" in json) return { kind: "users", users: usersSchema.parse(json) };
   if ("quota" in json) return { kind: "quota", quota: quotaSchema.parse(json) };

@@ -39,18 +39,18 @@ export async function* keyPages(
 ): AsyncGenerator<KeyPage> {
   let remainingRange = range;
   let readRevision = revision;
-  let limit = FIRST_PAGE_KEYS;
+  let pageKeyLimit = FIRST_PAGE_KEYS;
   let hasSentFirstRequest = false;
   for (;;) {
     // The first request isn't retried, so that the user learns at once if the cluster can't be reached.
     const page = hasSentFirstRequest
       ? await withRetries((options) =>
-          fetchPage(client, remainingRange, { ...options, revision: readRevision, limit }),
+          fetchPage(client, remainingRange, { ...options, revision: readRevision, limit: pageKeyLimit }),
         )
-      : await fetchPage(client, remainingRange, { revision: readRevision, limit });
+      : await fetchPage(client, remainingRange, { revision: readRevision, limit: pageKeyLimit });
     hasSentFirstRequest = true;
     if (page === undefined) {
-      limit = Math.ceil(limit / 8);
+      pageKeyLimit = Math.ceil(pageKeyLimit / 8);
       continue;
     }
     const { header, keyValues, count: remainingKeys } = page;
@@ -59,15 +59,15 @@ export async function* keyPages(
     const lastKeyValue = keyValues.at(-1);
     if (!page.more || lastKeyValue === undefined || remainingRange.end === undefined) return;
     remainingRange = { start: successorOf(lastKeyValue.key), end: remainingRange.end };
-    limit = nextPageLimit(keyValues);
+    pageKeyLimit = nextPageLimit(keyValues);
   }
 }
 
 function nextPageLimit(keyValues: readonly KeyValue[]): number {
-  const bytes = keyValues.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+  const pageBytes = keyValues.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
   return Math.max(
     1,
-    Math.min(PAGE_KEYS_MAX, Math.floor((TARGET_PAGE_BYTES * keyValues.length) / (bytes + 1))),
+    Math.min(PAGE_KEYS_MAX, Math.floor((TARGET_PAGE_BYTES * keyValues.length) / (pageBytes + 1))),
   );
 }
 

@@ -11,7 +11,7 @@ import { isQuorate } from "./server-kind";
 export async function readUsers(client: QuorateClient): Promise<ExportedUsers | undefined> {
   const { auth } = client;
   try {
-    const { enabled: authentication } = await withRetries((options) => auth.status(options));
+    const { enabled: isAuthEnabled } = await withRetries((options) => auth.status(options));
     const users: ExportedUsers["users"] = [];
     for (const name of await withRetries((options) => auth.users(options))) {
       const passwordHash = await withRetries((options) => auth.passwordHashOf(name, options));
@@ -27,7 +27,7 @@ export async function readUsers(client: QuorateClient): Promise<ExportedUsers | 
       });
     }
     if (users.length + roles.length === 0) return undefined;
-    return { authentication, knowsPasswords: await isQuorate(client), users, roles };
+    return { authentication: isAuthEnabled, knowsPasswords: await isQuorate(client), users, roles };
   } catch (error) {
     if (!(error instanceof AccessError) || error.reason !== "permission-denied") throw error;
     process.stderr.write("Users and roles are left out, because only root may read them.\n");

@@ -23,7 +23,7 @@ export class EtcdContents implements ImportSource {
   readonly users: ExportedUsers | undefined;
   readonly quotas: readonly ExportedQuota[];
   /** For each existing key, the position of its last change in the database's sequence of changes. */
-  readonly #lastChangeByKey = new Map<string, number>();
+  readonly #lastChangePositionByKey = new Map<string, number>();
 
   /** @throws {CorruptDatabaseError} */
   constructor(private readonly reader: DatabaseReader) {
@@ -32,8 +32,8 @@ export class EtcdContents implements ImportSource {
     for (const { main, isTombstone, stored } of etcdChanges(reader)) {
       changePosition += 1;
       const key = binaryString(stored.key);
-      if (isTombstone) this.#lastChangeByKey.delete(key);
-      else this.#lastChangeByKey.set(key, changePosition);
+      if (isTombstone) this.#lastChangePositionByKey.delete(key);
+      else this.#lastChangePositionByKey.set(key, changePosition);
       revision = main;
     }
     this.revision = revision;
@@ -48,7 +48,7 @@ export class EtcdContents implements ImportSource {
   }
 
   get keyCount(): number {
-    return this.#lastChangeByKey.size;
+    return this.#lastChangePositionByKey.size;
   }
 
   /**
@@ -61,7 +61,7 @@ export class EtcdContents implements ImportSource {
     let changePosition = 0;
     for (const { isTombstone, stored } of etcdChanges(this.reader)) {
       changePosition += 1;
-      if (isTombstone || this.#lastChangeByKey.get(binaryString(stored.key)) !== changePosition) continue;
+      if (isTombstone || this.#lastChangePositionByKey.get(binaryString(stored.key)) !== changePosition) continue;
       const lease = signedId(stored.lease);
       // If the key's lease doesn't exist, the key is imported without a lease. etcd does the same when it
       // loads a database.
@@ -70,6 +70,7 @@ export class EtcdContents implements ImportSource {
   }
 }
 
+/** Maps etcd's access types to their names in the export format. */
 const EXPORTED_ACCESS_NAMES = { read: "read", write: "write", "read-write": "readwrite" } as const;
 
 /**

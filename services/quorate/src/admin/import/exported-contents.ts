@@ -37,7 +37,7 @@ export class ExportedContents implements ImportSource {
     private readonly file: InputFile,
     options: { readonly checkHash: boolean },
   ) {
-    const leases = new Map<bigint, ImportedLease>();
+    const leasesById = new Map<bigint, ImportedLease>();
     const hash = createHash("sha256");
     let header: ExportHeader | undefined;
     let trailer: ExportTrailer | undefined;
@@ -45,8 +45,8 @@ export class ExportedContents implements ImportSource {
     let users: ExportedUsers | undefined;
     let keyCount = 0;
     for (const numberedLine of readNumberedLines(file)) {
-      const { number, text } = numberedLine;
-      if (trailer !== undefined) throw this.#corruptionError(number, "something follows the last line");
+      const { number: lineNumber, text } = numberedLine;
+      if (trailer !== undefined) throw this.#corruptionError(lineNumber, "something follows the last line");
       if (header === undefined) {
         header = this.#parseHeader(text);
         hash.update(`${text}\n`);
@@ -60,7 +60,7 @@ export class ExportedContents implements ImportSource {
       hash.update(`${text}\n`);
       if (line.kind === "lease") {
         const { id, grantedTtl, remainingTtl } = line.lease;
-        leases.set(id, importedLease(id, grantedTtl, remainingTtl));
+        leasesById.set(id, importedLease(id, grantedTtl, remainingTtl));
         continue;
       }
       if (line.kind === "quota") {
@@ -72,19 +72,19 @@ export class ExportedContents implements ImportSource {
         continue;
       }
       const { key, lease } = line.key;
-      if (lease !== 0n && !leases.has(lease))
-        throw this.#corruptionError(number, "its lease is missing before it");
+      if (lease !== 0n && !leasesById.has(lease))
+        throw this.#corruptionError(lineNumber, "its lease is missing before it");
       if (previousKey !== undefined && compareBytes(previousKey, key) >= 0)
-        throw this.#corruptionError(number, "keys are not in order, or a key appears twice");
+        throw this.#corruptionError(lineNumber, "keys are not in order, or a key appears twice");
       previousKey = key;
       keyCount += 1;
     }
     if (header === undefined || trailer === undefined)
       throw new CommandError(`${file.path} is cut short: its last line is missing. Nothing was imported`);
     if (options.checkHash)
-      this.#checkTrailer(trailer, { keys: keyCount, leases: leases.size, sha256: hash.digest("hex") });
+      this.#checkTrailer(trailer, { keys: keyCount, leases: leasesById.size, sha256: hash.digest("hex") });
     this.revision = header.revision;
-    this.leases = [...leases.values()];
+    this.leases = [...leasesById.values()];
     this.keyCount = keyCount;
     this.users = users;
   }
@@ -116,15 +116,15 @@ export class ExportedContents implements ImportSource {
     return header;
   }
 
-  #parseLine({ number, text, hasLineEnd }: NumberedLine): ExportLine {
+  #parseLine({ number: lineNumber, text, hasLineEnd }: NumberedLine): ExportLine {
     try {
       return decodeLine(text);
     } catch (cause) {
       if (!hasLineEnd && cause instanceof SyntaxError)
         throw new CommandError(
-          `${this.file.path} is cut short: it ends within line ${number}. Nothing was imported`,
+          `${this.file.path} is cut short: it ends within line ${lineNumber}. Nothing was imported`,
         );
-      throw this.#corruptionError(number, describeDecodeError(cause), cause);
+      throw this.#corruptionError(lineNumber, describeDecodeError(cause), cause);
     }
   }
 
@@ -137,9 +137,9 @@ export class ExportedContents implements ImportSource {
     );
   }
 
-  #corruptionError(line: number, reason: string, cause?: unknown): CommandError {
+  #corruptionError(lineNumber: number, reason: string, cause?: unknown): CommandError {
     return new CommandError(
-      `${this.file.path} is corrupt at line ${line}: ${reason}. Nothing was imported`,
+      `${this.file.path} is corrupt at line ${lineNumber}: ${reason}. Nothing was imported`,
       1,
       {
         cause,

@@ -29,12 +29,12 @@ export function openImportSource(
   // A size of 0 may also mean a pipe. A pipe is rejected, because the import reads the file twice.
   if (file.size === 0) throw unsupportedFileError(file, "empty, or a pipe");
   const fileHead = file.readAt(0, FILE_HEAD_BYTES);
-  const text = decodeTextFile(fileHead).trimStart();
-  const kind = detectFileKind(fileHead);
-  if (kind === undefined && text.startsWith("{")) return openJsonLines(file, options);
+  const headText = decodeTextFile(fileHead).trimStart();
+  const fileKind = detectFileKind(fileHead);
+  if (fileKind === undefined && headText.startsWith("{")) return openJsonLines(file, options);
   // Check for an archive first. A tar archive may contain a database at the offset of bbolt's second meta
   // page, and would then be mistaken for a database.
-  if (kind?.endsWith("archive") !== true && isDatabase(file.readAt)) {
+  if (fileKind?.endsWith("archive") !== true && isDatabase(file.readAt)) {
     if (options.checkHash) checkSnapshotDigest(file);
     return withCorruptionErrors(file.path, () => {
       const reader = new DatabaseReader(file);
@@ -42,27 +42,27 @@ export function openImportSource(
       return new EtcdContents(reader);
     });
   }
-  if (kind !== undefined) throw unsupportedFileError(file, kind);
-  if (/[^\P{Cc}\s]/u.test(text)) throw unsupportedFileError(file, "binary data of an unknown kind");
-  if (text === "") throw unsupportedFileError(file, "blank");
+  if (fileKind !== undefined) throw unsupportedFileError(file, fileKind);
+  if (/[^\P{Cc}\s]/u.test(headText)) throw unsupportedFileError(file, "binary data of an unknown kind");
+  if (headText === "") throw unsupportedFileError(file, "blank");
   throw unsupportedFileError(
     file,
-    text.startsWith("[") ? "text that begins like a JSON array" : "text, but not lines of JSON",
+    headText.startsWith("[") ? "text that begins like a JSON array" : "text, but not lines of JSON",
   );
 }
 
 function openJsonLines(file: InputFile, options: { readonly checkHash: boolean }): ImportSource {
   const [firstLine] = readNumberedLines(file);
-  const line = firstLine?.text.trim() ?? "";
-  if (/^\{\s*"header"\s*:/.test(line)) throw unsupportedFileError(file, "the output of `get -w json`");
-  if (line === "{") throw unsupportedFileError(file, "JSON that is spread over several lines");
-  const isExport = /[{,]\s*"format"\s*:/.test(line) && !/[{,]\s*"key(?:Base64)?"\s*:/.test(line);
+  const firstLineText = firstLine?.text.trim() ?? "";
+  if (/^\{\s*"header"\s*:/.test(firstLineText)) throw unsupportedFileError(file, "the output of `get -w json`");
+  if (firstLineText === "{") throw unsupportedFileError(file, "JSON that is spread over several lines");
+  const isExport = /[{,]\s*"format"\s*:/.test(firstLineText) && !/[{,]\s*"key(?:Base64)?"\s*:/.test(firstLineText);
   return isExport ? new ExportedContents(file, options) : new HandwrittenContents(file);
 }
 
-function unsupportedFileError({ path }: InputFile, kind: string): CommandError {
+function unsupportedFileError({ path }: InputFile, contentDescription: string): CommandError {
   return new CommandError([
-    `Cannot import ${path}: it is ${kind}.`,
+    `Cannot import ${path}: it is ${contentDescription}.`,
     'Give a file of `quorate export` or `etcdctl snapshot save`, or one with {"key": "…", "value": "…"} on each line.',
   ]);
 }

@@ -8,7 +8,7 @@ const READ_CHUNK_BYTES = 1024 * 1024;
 /**
  * Matches a line end. A CR at the end of a chunk doesn't count, because it may be the first half of a CRLF.
  */
-const LINE_END = /\r\n|\n|\r(?!$)/;
+const LINE_END_PATTERN = /\r\n|\n|\r(?!$)/;
 
 export interface NumberedLine {
   /** The line number, starting at 1. */
@@ -20,7 +20,7 @@ export interface NumberedLine {
 }
 
 /**
- * Yields the lines that aren't blank, whatever encoding and line ends an editor has used.
+ * Yields the lines of a file that aren't blank. The text encoding and the style of line ends are detected, because an editor may have changed them.
  *
  * @throws {CommandError} A line is too long, or isn't text.
  */
@@ -40,7 +40,7 @@ export function* readNumberedLines({ path, size, readAt }: InputFile): Generator
   let partialLine = "";
   let lineNumber = 0;
   for (let offset = 0; offset < size; offset += READ_CHUNK_BYTES) {
-    const lines = (partialLine + decodeChunkAt(offset)).split(LINE_END);
+    const lines = (partialLine + decodeChunkAt(offset)).split(LINE_END_PATTERN);
     partialLine = lines.pop()!;
     for (const text of lines) {
       lineNumber += 1;

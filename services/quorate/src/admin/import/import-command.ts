@@ -19,7 +19,9 @@ import { requireUsableLogins } from "./usable-logins";
 
 interface ImportFlags extends OutputFlags, StaleFlags {
   readonly skipHashCheck?: boolean;
+  /** If true, the import is allowed even if the cluster already has keys. */
   readonly intoNonEmpty?: boolean;
+  /** If true, the import enables authentication even if users would have no password. */
   readonly withoutPasswords?: boolean;
 }
 
@@ -58,11 +60,11 @@ export function importCommand(): Command {
       await withClient({ ...flags, changesSharedLeases: true }, (client) =>
         importContents(contents, client, flags),
       );
-      const { keyCount: keys, revision } = contents;
-      const leases = contents.leases.length;
+      const { keyCount, revision } = contents;
+      const leaseCount = contents.leases.length;
       const revisionText = revision === 0 ? "" : ` as of revision ${revision}`;
-      const summaryText = `Imported ${keys} keys and ${leases} leases${revisionText}, and read all of them back.`;
-      process.stdout.write(renderCounts(summaryText, { keys, leases, revision }, format));
+      const summaryText = `Imported ${keyCount} keys and ${leaseCount} leases${revisionText}, and read all of them back.`;
+      process.stdout.write(renderCounts(summaryText, { keys: keyCount, leases: leaseCount, revision }, format));
     });
 }
 
@@ -89,12 +91,12 @@ async function importContents(
     if (await target.grant(lease)) leaseRenewer.add(lease);
   });
   const forEachBatch = async (
-    label: string,
+    progressLabel: string,
     action: (keys: readonly CurrentKey[]) => Promise<void>,
   ): Promise<void> => {
     await forEachConcurrently(splitIntoBatches(contents.keys()), async (keys) => {
       await action(keys);
-      progress.add(label, keys.length, keyCount);
+      progress.add(progressLabel, keys.length, keyCount);
     });
     progress.end();
   };
@@ -106,8 +108,7 @@ async function importContents(
     throw new CommandError(
       `The cluster holds ${keyCountAfter} keys, not the ${keyCount} of the file. Another client may be writing`,
     );
-  // Quotas are set last, because the imported keys may exceed them, and because a user must exist before it
-  // can get a quota.
+  // Quotas are set last, for two reasons. The imported keys may exceed them. And a user must exist before it can get a quota.
   const setQuotas = async (): Promise<void> => {
     const existingCount = await writeQuotas(client, quotas);
     if (quotas.length > existingCount)
@@ -135,16 +136,16 @@ async function importContents(
 
 function* splitIntoBatches(keys: Iterable<CurrentKey>): Generator<readonly CurrentKey[]> {
   let batch: CurrentKey[] = [];
-  let bytes = 0;
+  let batchBytes = 0;
   for (const key of keys) {
-    const size = key.key.length + key.value.length;
-    if (batch.length === BATCH_KEYS_MAX || (batch.length > 0 && bytes + size > BATCH_BYTES_MAX)) {
+    const keyValueBytes = key.key.length + key.value.length;
+    if (batch.length === BATCH_KEYS_MAX || (batch.length > 0 && batchBytes + keyValueBytes > BATCH_BYTES_MAX)) {
       yield batch;
       batch = [];
-      bytes = 0;
+      batchBytes = 0;
     }
     batch.push(key);
-    bytes += size;
+    batchBytes += keyValueBytes;
   }
   if (batch.length > 0) yield batch;
 }

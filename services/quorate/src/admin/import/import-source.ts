@@ -1,6 +1,6 @@
 import type { ExportedQuota, ExportedUsers } from "../export/export-format";
 
-/** A key at the imported revision. */
+/** A key with its value and lease, as it was at the revision that is imported. */
 export interface CurrentKey {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
@@ -18,7 +18,7 @@ export interface ImportedLease {
  * The minimum TTL for an imported lease. A lease that had nearly expired gets this TTL, so that the import
  * can keep the lease alive until its keys are verified.
  */
-const REMAINING_SECONDS_MIN = 5;
+const IMPORTED_TTL_SECONDS_MIN = 5;
 
 /**
  * Returns the lease to grant on import. Its TTL is the time that the original lease had left.
@@ -28,7 +28,7 @@ const REMAINING_SECONDS_MIN = 5;
 export function importedLease(id: bigint, grantedSeconds: number, remainingSeconds: number): ImportedLease {
   return {
     id,
-    ttlSeconds: Math.min(grantedSeconds || Infinity, Math.max(remainingSeconds, REMAINING_SECONDS_MIN)),
+    ttlSeconds: Math.min(grantedSeconds || Infinity, Math.max(remainingSeconds, IMPORTED_TTL_SECONDS_MIN)),
   };
 }
 

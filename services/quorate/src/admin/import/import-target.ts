@@ -17,12 +17,9 @@ import type { CurrentKey, ImportedLease } from "./import-source";
 import { withRetries } from "../../connection/retries";
 
 /** How many characters of a key an error message shows. */
-const SHOWN_CHARACTERS = 200;
+const SHOWN_KEY_CHARACTERS_MAX = 200;
 
-/**
- * The cluster that an import writes to. Every request is safe to retry, because no other client writes the
- * imported keys.
- */
+/** The cluster that an import writes to. Every request is safe to retry, because no other client is expected to write the imported keys. */
 export class ImportTarget {
   constructor(private readonly client: QuorateClient) {}
 
@@ -90,7 +87,7 @@ export class ImportTarget {
       return true;
     } catch (error) {
       if (!(error instanceof QuorateError) || error.failure !== "lease-exists") throw error;
-      return attempts > 1; // on a retry, the lease is from an earlier attempt whose response was lost
+      return attempts > 1; // if this was a retry, our own earlier attempt granted the lease, and its response was lost
     }
   }
 
@@ -122,10 +119,7 @@ export class ImportTarget {
     }
   }
 
-  /**
-   * Commits the operations in one transaction. If the cluster rejects the transaction as too large, because
-   * its limits are below the defaults, the operations are split in half and retried.
-   */
+  /** Commits the operations in one transaction. A cluster with lower limits than the defaults may reject the transaction as too large. The operations are then split in half, and each half is committed separately. */
   async #commit(operations: readonly Operation[]): Promise<readonly OperationResult[]> {
     const transaction = this.client.txn().then(...operations);
     const txnResult = await withRetries((options) =>
@@ -156,18 +150,18 @@ function encodedPutSize({ key, value, lease }: CurrentKey): number {
 }
 
 function quoteKey({ key }: CurrentKey): string {
-  return JSON.stringify(Buffer.from(key).toString().slice(0, SHOWN_CHARACTERS));
+  return JSON.stringify(Buffer.from(key).toString().slice(0, SHOWN_KEY_CHARACTERS_MAX));
 }
 
 /**
  * Returns true if a put was rejected for its size. A put far above the limit is rejected by the transport
  * with RESOURCE_EXHAUSTED. A busy cluster returns the same code, so the size is checked too.
  */
-function isSizeLimitError(error: unknown, bytes: number): error is QuorateError {
+function isSizeLimitError(error: unknown, putBytes: number): error is QuorateError {
   if (!(error instanceof QuorateError) || error instanceof QuotaError || error instanceof AccessError)
     return false;
   if (error.code !== "RESOURCE_EXHAUSTED") return error.code === "INVALID_ARGUMENT";
-  return bytes > MESSAGE_OVERHEAD_BYTES && (error.failure ?? "message-too-large") === "message-too-large";
+  return putBytes > MESSAGE_OVERHEAD_BYTES && (error.failure ?? "message-too-large") === "message-too-large";
 }
 
 function describeMismatch(expected: CurrentKey, actual: KeyValue | undefined): string | undefined {

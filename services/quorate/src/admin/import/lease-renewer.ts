@@ -2,26 +2,26 @@ import type { ImportedLease } from "./import-source";
 import type { ImportTarget } from "./import-target";
 import { forEachConcurrently } from "../../connection/retries";
 
-/** Time between two checks for due leases, in milliseconds. */
-const CHECK_INTERVAL_MS = 500;
+/** How often to check which leases must be renewed. */
+const RENEWAL_CHECK_INTERVAL_MS = 500;
 
 /** Renews the imported leases until the import ends. Otherwise a lease could expire and delete its keys. */
 export class LeaseRenewer implements AsyncDisposable {
-  readonly #renewals = new Map<bigint, { readonly lease: ImportedLease; dueAt: number }>();
-  readonly #timer: NodeJS.Timeout;
+  readonly #renewalsByLeaseId = new Map<bigint, { readonly lease: ImportedLease; dueAt: number }>();
+  readonly #renewalTimer: NodeJS.Timeout;
   #currentRenewal: Promise<void> = Promise.resolve();
   #isRenewing = false;
   #firstError: unknown;
 
   constructor(private readonly target: ImportTarget) {
-    this.#timer = setInterval(() => {
+    this.#renewalTimer = setInterval(() => {
       if (!this.#isRenewing) this.#currentRenewal = this.#renewDueLeases(performance.now());
-    }, CHECK_INTERVAL_MS);
+    }, RENEWAL_CHECK_INTERVAL_MS);
   }
 
   /** Starts to renew the lease. */
   add(lease: ImportedLease): void {
-    this.#renewals.set(lease.id, { lease, dueAt: nextRenewalTime(lease) });
+    this.#renewalsByLeaseId.set(lease.id, { lease, dueAt: nextRenewalTime(lease) });
   }
 
   /**
@@ -30,14 +30,14 @@ export class LeaseRenewer implements AsyncDisposable {
    * @throws The error of the first failed renewal.
    */
   async finish(): Promise<void> {
-    clearInterval(this.#timer);
+    clearInterval(this.#renewalTimer);
     await this.#currentRenewal;
     await this.#renewDueLeases(Infinity);
     if (this.#firstError !== undefined) throw this.#firstError as Error;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    clearInterval(this.#timer);
+    clearInterval(this.#renewalTimer);
     await this.#currentRenewal;
   }
 
@@ -48,7 +48,7 @@ export class LeaseRenewer implements AsyncDisposable {
   async #renewDueLeases(now: number): Promise<void> {
     this.#isRenewing = true;
     try {
-      const dueRenewals = [...this.#renewals.values()].filter(({ dueAt }) => dueAt <= now);
+      const dueRenewals = [...this.#renewalsByLeaseId.values()].filter(({ dueAt }) => dueAt <= now);
       await forEachConcurrently(dueRenewals, async (renewal) => {
         await this.target.renew(renewal.lease);
         renewal.dueAt = nextRenewalTime(renewal.lease);

@@ -17,19 +17,19 @@ export async function requireUsableLogins(
   withoutPasswords: boolean,
 ): Promise<void> {
   const { authentication, users } = exportedUsers;
-  // Only root may read the users, so this also fails early for another user.
+  // Only root may read the users. So if another user runs the import, it fails here, before anything is written.
   const existingUserNames = await withRetries((options) => auth.users(options));
   if (!authentication || (await withRetries((options) => auth.status(options))).enabled) return;
   // The import doesn't change existing users. So if root exists in the cluster, check that user instead of
   // the file's root.
-  const root = existingUserNames.includes("root")
+  const rootUser = existingUserNames.includes("root")
     ? {
         roles: await withRetries((options) => auth.rolesOf("root", options)),
         passwordHash: await withRetries((options) => auth.passwordHashOf("root", options)),
       }
     : users.find(({ name }) => name === "root");
   const errorPrefix = "The import would turn authentication on, but";
-  if (root?.roles.includes("root") !== true)
+  if (rootUser?.roles.includes("root") !== true)
     throw new CommandError([
       `${errorPrefix} there would be no user root with the role root. Nothing was imported.`,
       "First run `quorate user add root`, if it is missing, and `quorate user grant-role root root`.",
@@ -37,7 +37,7 @@ export async function requireUsableLogins(
   if (withoutPasswords) return;
   const snapshotAdvice =
     "An export from an etcd has no passwords. To keep them, import a file of `etcdctl snapshot save`.";
-  if (!root.passwordHash)
+  if (!rootUser.passwordHash)
     throw new CommandError([
       `${errorPrefix} root would have no password. Nothing was imported.`,
       snapshotAdvice,

@@ -10,10 +10,10 @@ import type { ExportedQuota } from "../export/export-format";
  */
 export async function writeQuotas(client: QuorateClient, quotas: readonly ExportedQuota[]): Promise<number> {
   if (quotas.length === 0) return 0;
-  const existingOwners = new Set(
+  const existingQuotaOwnerIds = new Set(
     (await withRetries((options) => client.quotas.list(undefined, options))).map(quotaOwnerId),
   );
-  const missingQuotas = quotas.filter(({ quota }) => !existingOwners.has(quotaOwnerId(quota)));
+  const missingQuotas = quotas.filter(({ quota }) => !existingQuotaOwnerIds.has(quotaOwnerId(quota)));
   await forEachConcurrently(missingQuotas, async ({ quota, limits }) => {
     await withRetries((options) => client.quotas.set(quota, limits, options));
   });

@@ -15,28 +15,28 @@ export async function writeUsers(
   { authentication, users, roles }: ExportedUsers,
   beforeEnabling?: () => Promise<void>,
 ): Promise<readonly string[]> {
-  const options = { timeoutMs: CALL_TIMEOUT_MS };
-  const existingRoles = await auth.roles(options);
-  const existingUsers = await auth.users(options);
+  const callOptions = { timeoutMs: CALL_TIMEOUT_MS };
+  const existingRoles = await auth.roles(callOptions);
+  const existingUsers = await auth.users(callOptions);
   for (const { name, permissions } of roles) {
     if (existingRoles.includes(name)) continue;
-    await auth.addRole(name, options);
+    await auth.addRole(name, callOptions);
     for (const { access, start, end } of permissions) {
       // The server reports an implicit permission for the root role, with a range that starts at the empty
       // key. That permission must not be granted explicitly.
       if (name === "root" && start.length === 0) continue;
       const range = toGrantableRange(start, end);
-      if (range !== undefined) await auth.grantPermission(name, access, range, options);
+      if (range !== undefined) await auth.grantPermission(name, access, range, callOptions);
     }
   }
   for (const { name, passwordHash, roles: grantedRoles } of users) {
     if (existingUsers.includes(name)) continue;
     // etcd stores an empty hash for a user who can't log in with a password.
-    await auth.addUser(name, passwordHash ? { hash: passwordHash } : undefined, options);
-    for (const role of grantedRoles) await auth.grantRole(name, role, options);
+    await auth.addUser(name, passwordHash ? { hash: passwordHash } : undefined, callOptions);
+    for (const role of grantedRoles) await auth.grantRole(name, role, callOptions);
   }
   await beforeEnabling?.();
-  if (authentication) await auth.enable(options);
+  if (authentication) await auth.enable(callOptions);
   return [
     ...roles.filter(({ name }) => existingRoles.includes(name)).map(({ name }) => `role ${name}`),
     ...users.filter(({ name }) => existingUsers.includes(name)).map(({ name }) => `user ${name}`),

@@ -19,7 +19,8 @@ const ENVIRONMENT_FILE = "env.sh";
  * The changes of one `quorate init` run that aren't recorded in the cluster plan (the stored list of machines
  * and settings).
  */
-interface ExtraChanges {
+interface ChangesOutsidePlan {
+  /** The names of the applications that get a client certificate and a NATS secret. */
   readonly applications: readonly string[];
   /** The names of the decommissioned machines whose files are to be deleted. */
   readonly forget: readonly string[];
@@ -69,11 +70,7 @@ export class ClusterDirectory {
     );
   }
 
-  /**
-   * True if an earlier run got far enough that its secrets may have been copied to machines. The user may
-   * have deleted everything but `admin/`. So `admin/env.sh`, which each run writes last, counts as evidence
-   * too.
-   */
+  /** True if an earlier run got far enough that its secrets may have been copied to machines. The directory `machines/` shows that, but the user may have deleted it. So `admin/env.sh`, which each run writes last, counts as evidence too. */
   get hasHandedOutSecrets(): boolean {
     return existsSync(join(this.path, "machines")) || existsSync(join(this.#adminDir, ENVIRONMENT_FILE));
   }
@@ -89,7 +86,7 @@ export class ClusterDirectory {
    */
   write(
     plan: ClusterPlan,
-    { applications: newApplications, forget: forgottenMachines, s3Credentials }: ExtraChanges,
+    { applications: newApplications, forget: forgottenMachines, s3Credentials }: ChangesOutsidePlan,
   ): string[] {
     this.#requireOriginalSecrets(s3Credentials);
     // Deleting a decommissioned machine's files is safe: they are only copies, and certificates that can be
@@ -105,7 +102,7 @@ export class ClusterDirectory {
         this.hasHandedOutSecrets && !existsSync(findSecretPath(this.#natsSecretsDir, `client-${name}`)),
     );
     for (const member of plan.members) checkHosts({ kind: "members", ...member }, this.#certificates);
-    // An application that was revoked must not get its former secret back.
+    // Delete any leftover NATS secret of a newly added application. If the application was revoked earlier, it must not get its former secret back.
     for (const name of newApplications)
       if (!this.applications.includes(name))
         rmSync(findSecretPath(this.#natsSecretsDir, `client-${name}`), { force: true });
@@ -170,10 +167,10 @@ export class ClusterDirectory {
       );
   }
 
-  #createMissingSecrets({ cluster, members }: ClusterPlan, clients: readonly string[]): void {
+  #createMissingSecrets({ cluster, members }: ClusterPlan, clientNames: readonly string[]): void {
     const owners = [
       ...members.map(({ name, hosts }): CertificateOwner => ({ kind: "members", name, hosts })),
-      ...clients.map((name): CertificateOwner => ({ kind: "clients", name })),
+      ...clientNames.map((name): CertificateOwner => ({ kind: "clients", name })),
     ];
     this.#certificates.createAuthorities(Number(DEFAULT_CA_DAYS));
     for (const owner of owners)
@@ -184,7 +181,7 @@ export class ClusterDirectory {
       {
         cluster,
         out: join(this.#adminDir, "broker"),
-        clients: clients.join(),
+        clients: clientNames.join(),
         admins: ADMINISTRATOR_NAME,
         admitsAdmins: true,
       },
@@ -196,14 +193,14 @@ export class ClusterDirectory {
 
   #environmentScript({ members }: ClusterPlan): string {
     const { cacert, cert, key } = new AdminFiles(this.#adminDir).certificate;
-    const variables = {
+    const environmentVariables = {
       ETCDCTL_ENDPOINTS: members.map(({ hosts }) => urlOf("https", hosts, PORTS.clients)).join(),
       ETCDCTL_CACERT: cacert,
       ETCDCTL_CERT: cert,
       ETCDCTL_KEY: key,
       QUORATE_ADMIN_DIR: resolve(this.#adminDir),
     };
-    const lines = Object.entries(variables).map(([name, value]) => `export ${name}=${shellQuote(value)}\n`);
+    const lines = Object.entries(environmentVariables).map(([name, value]) => `export ${name}=${shellQuote(value)}\n`);
     return `# For quorate and etcdctl. After you move this directory, run quorate init again.\n${lines.join("")}`;
   }
 }

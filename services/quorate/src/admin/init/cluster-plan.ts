@@ -16,12 +16,14 @@ export interface PlanRequest {
   /** The names of decommissioned machines, which are dropped from the plan. */
   readonly forget?: readonly string[] | undefined;
   readonly witness?: string | undefined;
+  /** The address at which the backups are stored: an S3 URL, or a directory on a share. */
   readonly backupTarget?: string | undefined;
+  /** If true, the backups are stored on the members' own disks instead. */
   readonly localBackups?: boolean | undefined;
 }
 
 export const CLUSTER_DEFAULT = "prod";
-/** Matches a valid member name. The name is also used for a systemd instance and a directory. */
+/** Matches a valid member name. The characters are restricted because the name is also used for a systemd instance and a directory. */
 const MEMBER_NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9_.-]*$/;
 
 /**
@@ -102,11 +104,11 @@ function isNewMember(
   members: readonly PlannedMember[],
 ): boolean {
   const [address = ""] = hosts;
-  const existing = members.find((member) => member.name === name);
-  if (existing?.hosts.join() === hosts.join()) return false;
-  if (existing !== undefined)
+  const plannedMember = members.find((member) => member.name === name);
+  if (plannedMember?.hosts.join() === hosts.join()) return false;
+  if (plannedMember !== undefined)
     throw usageError(
-      `${name} is at ${existing.hosts.join()} already. If that machine is gone, give --forget ${name} too. If the cluster has never run, delete the directory and begin again.`,
+      `${name} is at ${plannedMember.hosts.join()} already. If that machine is gone, give --forget ${name} too. If the cluster has never run, delete the directory and begin again.`,
     );
   if (!MEMBER_NAME_PATTERN.test(name))
     throw usageError(`The name ${name} must begin with a letter or digit, and have only those, _ . and -.`);
@@ -136,7 +138,7 @@ function checkWitnessAndBackupAddresses(witness: string | undefined, backupTarge
   const backupTargetProblem = backupTarget === undefined ? undefined : findBackupTargetProblem(backupTarget);
   if (backupTargetProblem !== undefined)
     throw usageError(`--backup-target is invalid: ${backupTargetProblem}.`);
-  // A bad address must be refused before any file is written.
+  // Called only for its check: it throws for an invalid file URL, which must be refused before any file is written.
   for (const address of [witness, backupTarget]) localDirectoryOf(address);
 }
 

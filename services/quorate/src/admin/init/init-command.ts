@@ -12,10 +12,14 @@ import { CLUSTER_DEFAULT, localDirectoryOf, extendPlan } from "./cluster-plan";
 import { readS3Credentials } from "./s3-credentials";
 
 export interface InitFlags {
+  /** One `NAME=ADDRESS` for each machine. */
   readonly member: readonly string[];
+  /** The comma-separated names of decommissioned machines, whose files are deleted. */
   readonly forget?: string;
+  /** The output directory. */
   readonly out: string;
   readonly cluster?: string;
+  /** The comma-separated names of the applications. */
   readonly clients?: string;
   readonly witness?: string;
   readonly backupTarget?: string;
@@ -23,7 +27,7 @@ export interface InitFlags {
   readonly s3Credentials?: string;
 }
 
-const APPLICATION_DEFAULT = "app";
+const DEFAULT_APPLICATION_NAME = "app";
 
 /** `quorate init`: writes the files of a production cluster. */
 export function initCommand(): Command {
@@ -58,7 +62,7 @@ export function initCommand(): Command {
       "--s3-credentials <file>",
       "a file like ~/.aws/credentials, whose default profile the machines use",
     )
-    .option("--clients <names>", `applications: NAME,NAME (default: ${APPLICATION_DEFAULT})`, repeatedList)
+    .option("--clients <names>", `applications: NAME,NAME (default: ${DEFAULT_APPLICATION_NAME})`, repeatedList)
     .option("--cluster <name>", `the cluster's name (default: ${CLUSTER_DEFAULT})`)
     .option("--out <dir>", "the directory to write", "cluster")
     .action(async (flags: InitFlags) => {
@@ -82,20 +86,19 @@ export function initCommand(): Command {
 export function writeCluster(flags: InitFlags, warn: (line: string) => void, s3Credentials?: string): string {
   const directory = new ClusterDirectory(flags.out);
   const earlierPlan = directory.readPlan();
-  const clients = flags.clients ?? (directory.hasHandedOutSecrets ? undefined : APPLICATION_DEFAULT);
-  const applications = clients?.split(",") ?? [];
+  const applicationList = flags.clients ?? (directory.hasHandedOutSecrets ? undefined : DEFAULT_APPLICATION_NAME);
+  const applications = applicationList?.split(",") ?? [];
   if (applications.includes(ADMINISTRATOR_NAME))
     throw usageError(`${ADMINISTRATOR_NAME} is the administrator. Give the application another name.`);
   const clientNames = [ADMINISTRATOR_NAME, ...applications].join();
-  const owners = plannedOwners({ member: flags.member, clients: clientNames });
-  // Validates the names, because broker user names are more restricted than certificate names.
+  const certificateOwners = plannedOwners({ member: flags.member, clients: clientNames });
+  // Called only to validate the names. Broker user names allow fewer characters than certificate names.
   plannedLogins({ clients: clientNames });
-  const members = owners.flatMap((owner) =>
+  const members = certificateOwners.flatMap((owner) =>
     owner.kind === "members" ? { name: owner.name, hosts: owner.hosts } : [],
   );
-  // A run may forget a machine and add a replacement with the same name. If that command is repeated, the
-  // replacement is already in the plan, and must not be forgotten.
-  const isAlreadyPlanned = (name: string): boolean =>
+  // One command may forget a machine (`--forget`) and add a replacement with the same name. If that command is repeated, the replacement is already in the plan, and must not be forgotten.
+  const isReplacementAlreadyPlanned = (name: string): boolean =>
     members.some(
       (requestedMember) =>
         requestedMember.name === name &&
@@ -104,7 +107,7 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void, s3C
             plannedMember.name === name && plannedMember.hosts.join() === requestedMember.hosts.join(),
         ),
     );
-  const namesToForget = (flags.forget?.split(",") ?? []).filter((name) => !isAlreadyPlanned(name));
+  const namesToForget = (flags.forget?.split(",") ?? []).filter((name) => !isReplacementAlreadyPlanned(name));
   const plan = extendPlan(earlierPlan, { ...flags, members, forget: namesToForget });
   const droppedNames = namesToForget.filter((name) =>
     earlierPlan?.members.some((member) => member.name === name),
