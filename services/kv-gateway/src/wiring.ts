@@ -47,7 +47,7 @@ export interface GatewayEnvironment extends Pick<InspectionDependencies, "setSta
   readonly tracer: Tracer;
   /** The direct link, which carries some of the messages without the broker. */
   readonly directLink?: DirectLinkProvider | undefined;
-  /** The cluster of the member that runs in this process. */
+  /** The identity of the cluster, if a member runs in this process. */
   readonly clusterIdentity?: ClusterIdentity | undefined;
   /**
    * Keeps the gateway tied to one cluster if several of the same name are visible. A gateway that runs as a
@@ -76,6 +76,7 @@ export interface GatewayEnvironment extends Pick<InspectionDependencies, "setSta
    * Returns the peer addresses on which this process currently accepts other members without a certificate.
    */
   readonly openPeerAddresses?: () => readonly string[];
+  /** The settings that make one listen address of this process less secure than the others. */
   readonly weaknesses?: GatewaySecurity["weaknesses"];
   /** Further certificates of this process, whose expiry is reported. */
   readonly otherCertificates?: CertificateFiles;
@@ -91,14 +92,11 @@ export interface RunningGateway {
   readonly clientUrls: readonly string[];
   /** The checks of `/livez`. */
   readonly liveChecks: readonly HealthCheck[];
-  /**
-   * Fails `/readyz`, and still serves for `shutdownDelayMs`. Then refuses new calls, waits up to
-   * `shutdownGraceMs` for running ones, and closes everything. Idempotent.
-   */
+  /** Stops the gateway. First `/readyz` begins to fail, while requests are still served for `shutdownDelayMs`. Then the gateway refuses new calls, waits up to `shutdownGraceMs` for running calls, and closes everything. Idempotent. */
   stop(): Promise<void>;
 }
 
-const CONNECTION = { service: "kv-gateway", role: "gateway" } as const;
+const BROKER_CONNECTION_OPTIONS = { service: "kv-gateway", role: "gateway" } as const;
 /** How often the stopping gateway checks for running calls. */
 const IDLE_CHECK_MS = 10;
 /** Additional time for the last responses to reach gRPC clients. */
@@ -163,22 +161,22 @@ async function startWithAuditLog(
     clusterIdentity,
     binding = new ClusterBinding({ clusterIdentity }, { clock: systemClock, logger }),
   } = environment;
-  const connection = { ...CONNECTION, scope: binding };
-  const transport = await connectService(options, connection, environment);
+  const connectionOptions = { ...BROKER_CONNECTION_OPTIONS, scope: binding };
+  const transport = await connectService(options, connectionOptions, environment);
   transport.onStatus((status) => logger.info("broker connection changed", { status }));
-  const watchTransport = await connectService(options, { ...connection, purpose: "watch" }, environment);
+  const watchTransport = await connectService(options, { ...connectionOptions, purpose: "watch" }, environment);
   const subjects = new Subjects(parseClusterName(options.cluster));
   const clusterWatch = await binding.watch(transport, subjects);
-  const limits = new LimitCounters();
-  const budget = memoryBudget(options.memoryLimit);
+  const limitCounters = new LimitCounters();
+  const memoryBudgets = memoryBudget(options.memoryLimit);
   const gateway = new Gateway(
     {
       ...options,
-      queueBytesMax: options.queueBytesMax ?? budget.queueBytes,
-      largeAnswerBytesMax: options.largeAnswerBytesMax ?? budget.largeResponseBytes,
-      wholeResponseBytes: budget.wholeResponseBytes,
-      watchStreamWindowBytes: options.watchStreamWindowBytes ?? budget.watchStreamBytes,
-      watchWindowsBytes: options.watchStreamWindowBytes === undefined ? budget.watchWindowsBytes : undefined,
+      queueBytesMax: options.queueBytesMax ?? memoryBudgets.queueBytes,
+      largeAnswerBytesMax: options.largeAnswerBytesMax ?? memoryBudgets.largeResponseBytes,
+      wholeResponseBytes: memoryBudgets.wholeResponseBytes,
+      watchStreamWindowBytes: options.watchStreamWindowBytes ?? memoryBudgets.watchStreamBytes,
+      watchWindowsBytes: options.watchStreamWindowBytes === undefined ? memoryBudgets.watchWindowsBytes : undefined,
       gateway: randomBytes(8).readBigUInt64BE(),
       localFanout: environment.localFanout,
       isLeaderFar: environment.isLeaderFar,
@@ -198,7 +196,7 @@ async function startWithAuditLog(
       randomTokenKey: generateTokenKey,
       logger,
       wallClock: () => Date.now(),
-      limitReached: limits.reached,
+      limitReached: limitCounters.reached,
       memory: processMemory(),
       clientMemory: processMemory()?.clients,
       audit: audit?.requests,
@@ -220,7 +218,7 @@ async function startWithAuditLog(
       transport,
       watchTransport,
       subjects,
-      limits,
+      limits: limitCounters,
       audit,
     });
   } catch (error) {
@@ -246,11 +244,14 @@ function randomId(): bigint {
 
 interface ServerDependencies extends GatewayEnvironment {
   readonly binding: ClusterBinding;
+  /** The watch for other clusters of the same name on the brokers. Disposing it ends the watch. */
   readonly clusterWatch: Disposable;
   readonly gateway: Gateway;
   readonly transport: Transport;
+  /** A second broker connection, for watch traffic. */
   readonly watchTransport: Transport;
   readonly subjects: Subjects;
+  /** Counts how often each limit was reached, for metrics. */
   readonly limits: LimitCounters;
   readonly audit: GatewayAudit | undefined;
 }
@@ -265,8 +266,8 @@ async function startServers(
   const registry = new MetricRegistry();
   const meters = new CallMeters({ registry, clock: systemClock });
   const limitReached = dependencies.limits.reached;
-  const budget = memoryBudget(options.memoryLimit);
-  const largeRequestBytes = budget.largeRequestBytes;
+  const memoryBudgets = memoryBudget(options.memoryLimit);
+  const largeRequestBytes = memoryBudgets.largeRequestBytes;
   const memoryGovernor = processMemory();
   if (memoryGovernor !== undefined) memoryGovernor.limitReached = limitReached;
   const memoryPressure = memoryGovernor ?? NO_PRESSURE;
@@ -306,7 +307,7 @@ async function startServers(
     },
   );
   const ports = await ClientPorts.listen(
-    { ...options, messageBytesMax, maxConnections: options.maxConnections ?? budget.connections },
+    { ...options, messageBytesMax, maxConnections: options.maxConnections ?? memoryBudgets.connections },
     {
       api,
       loadWebUi: options.page === "on" && servesJson ? () => bundledWebUi() : undefined,
@@ -337,9 +338,9 @@ async function startServers(
     transport,
     discoveryMetadata(options),
     subjects,
-    natsMethods(gateway, gateway.login, messageBytesMax, audit?.requests).map((entry) => ({
-      ...entry,
-      call: metered(entry.call, meters.createNatsMeter(entry.service, entry.method, entry.rpc)),
+    natsMethods(gateway, gateway.login, messageBytesMax, audit?.requests).map((natsMethod) => ({
+      ...natsMethod,
+      call: metered(natsMethod.call, meters.createNatsMeter(natsMethod.service, natsMethod.method, natsMethod.rpc)),
     })),
     logFailedCall,
     {

@@ -40,10 +40,12 @@ import { publishedCheck, voteCheck } from "./status/ready-checks";
 interface SharedDependencies {
   readonly tracer: Tracer;
   readonly directLink: DirectLinkProvider;
+  /** Called when the broker forbids something that a service needs. */
   readonly failed: (error: BrokerDeniedError) => void;
 }
 
 export interface MemberProcessDependencies extends Pick<MemberHostDependencies, "logger" | "parse"> {
+  /** Tells the service manager, such as systemd, when the member is ready or stopping. */
   readonly notices: ServiceManagerNotifier;
 }
 
@@ -85,13 +87,13 @@ export class MemberProcess {
    * Finds out which member this is, and starts its broker. Waits for the other initial members of a new
    * cluster.
    *
-   * @returns The raft-node, not yet started. Its `run` also starts the fan-out and the gateway, and ends the
+   * @returns The raft-node, not yet started. Its `startDecision` also starts the fan-out and the gateway, and ends the
    *   process when the member ends.
    */
   async start(): Promise<NodeProcess> {
-    const run = await this.#host.start();
+    const startDecision = await this.#host.start();
     this.#guardAgainstEtcd();
-    return this.#createNode(run);
+    return this.#createNode(startDecision);
   }
 
   /**
@@ -114,8 +116,8 @@ export class MemberProcess {
     tryOrWarn("mark the database of etcd as out of date", () => markStaleDatabase(directory));
   }
 
-  #createNode(run: Run): NodeProcess {
-    const { identity } = run;
+  #createNode(startDecision: Run): NodeProcess {
+    const { identity } = startDecision;
     const host = this.#host;
     const { name } = this.options;
     const tracing = startTracing({ service: "quorate", instance: instanceId(name) }, process.env);
@@ -126,7 +128,7 @@ export class MemberProcess {
     const isLocalSubject = (subject: string): boolean =>
       respondingMember(subject) === memberId || isWatchStream(subject);
     // Delivers in a microtask. Waiting for the next event loop turn would add two turns to every put.
-    const exchange = new ProcessExchange({ isOwn: isLocalSubject }, { scheduler: nextTickScheduler });
+    const inProcessExchange = new ProcessExchange({ isOwn: isLocalSubject }, { scheduler: nextTickScheduler });
     const directConnections = createMemberDirectLink(
       this.options.directConnections,
       directHosts(this.options),
@@ -135,19 +137,19 @@ export class MemberProcess {
       },
     );
     this.#directConnections = directConnections;
-    const directLink = combineDirectLinks(exchange, directConnections);
-    const onBrokerDenied = (error: BrokerDeniedError): void => member.denied(error);
-    const member: NodeProcess = new NodeProcess(host.options, {
+    const directLink = combineDirectLinks(inProcessExchange, directConnections);
+    const onBrokerDenied = (error: BrokerDeniedError): void => nodeProcess.denied(error);
+    const nodeProcess: NodeProcess = new NodeProcess(host.options, {
       logger,
       tracing,
       directLink,
-      lifecycleResult: { host, run },
+      lifecycleResult: { host, run: startDecision },
       quarantined: host.quarantinedDirectories,
       startDependents: (node) =>
-        this.#startClientServices(run, node, { tracer: tracing.tracer, directLink, failed: onBrokerDenied }),
+        this.#startClientServices(startDecision, node, { tracer: tracing.tracer, directLink, failed: onBrokerDenied }),
       ...(host.broker !== undefined && { broker: host.broker }),
     });
-    return member;
+    return nodeProcess;
   }
 
   async #startClientServices(
@@ -155,13 +157,13 @@ export class MemberProcess {
     node: RunningNode,
     sharedDependencies: SharedDependencies,
   ): Promise<StoppableService> {
-    await using stack = new AsyncDisposableStack();
+    await using cleanupStack = new AsyncDisposableStack();
     const { memberId } = identity;
     const { dataDir } = this.#settings;
     const storeIdentity = (changedIdentity: Identity): Promise<void> => writeMember(dataDir, changedIdentity);
     const runningIdentity = { ...identity, hasRun: true };
     const { peerUrls } = this.#host.flags();
-    stack.use(
+    cleanupStack.use(
       new PeerTracker(runningIdentity, {
         peerUrls,
         members: () => node.status().members,
@@ -172,7 +174,7 @@ export class MemberProcess {
         logger: this.#logger,
       }),
     );
-    stack.use(
+    cleanupStack.use(
       new Redialler({
         members: () => node.status().members,
         unreachableIds: () => node.unreachableIds(),
@@ -189,7 +191,7 @@ export class MemberProcess {
         clock: systemClock,
         logger: this.#logger,
       };
-      stack.use(redirectClientsOnQuorumLoss(this.options.electionTimeout, dependencies));
+      cleanupStack.use(redirectClientsOnQuorumLoss(this.options.electionTimeout, dependencies));
     }
     const fanoutOptions = fanoutOptionsOf(this.options, this.#settings);
     const fanout = await startFanout(fanoutOptions, {
@@ -199,7 +201,7 @@ export class MemberProcess {
       ...sharedDependencies,
       clusterIdentity,
     });
-    stack.defer(() => fanout.stop());
+    cleanupStack.defer(() => fanout.stop());
     const { natsUrl, natsAdmits } = this.options;
     const gatewayLogger = this.#logger.child({ service: "kv-gateway" });
     await this.#host.probes.close();
@@ -234,7 +236,7 @@ export class MemberProcess {
         ],
       },
     });
-    stack.defer(() => gateway.stop());
+    cleanupStack.defer(() => gateway.stop());
     gatewayLogger.info("serving client requests", {
       urls: gateway.clientUrls,
       cluster: this.options.cluster,
@@ -244,7 +246,7 @@ export class MemberProcess {
       [...node.readiness.member, publishedCheck(() => node.status())],
       gateway.liveChecks,
     );
-    const resources = stack.move();
+    const resources = cleanupStack.move();
     return {
       stop: () => {
         serviceManager.stopping();

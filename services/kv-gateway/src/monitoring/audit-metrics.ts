@@ -1,7 +1,7 @@
 import type { MetricRegistry } from "@quorate/telemetry";
 import type { AuditLog } from "../middleware/audit/audit-log";
 
-/** The metrics of a gateway with an audit log. */
+/** Registers the metrics of a gateway's audit log. */
 export function registerAuditMetrics(
   registry: MetricRegistry,
   log: Pick<AuditLog, "counters" | "isBehind">,

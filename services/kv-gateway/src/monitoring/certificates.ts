@@ -18,7 +18,7 @@ export class Certificates {
     private readonly clock: Clock,
   ) {}
 
-  /** The expiry times as of the last read. */
+  /** The expiry times of the certificates, from the last time that their files were read. */
   get expiries(): GatewayFacts["certificates"] {
     return this.#expiries;
   }
@@ -40,8 +40,7 @@ export class Certificates {
         // If a file is unreadable or corrupt, the process keeps using the last good certificate. So keep that
         // certificate's expiry time.
         if (expiryTimes.length === 0) return this.#expiries.filter((each) => each.flag === flag);
-        // A certificate chain is valid only until its first certificate expires. A CA file may still contain
-        // an old CA that was replaced, so there the latest expiry counts.
+        // A certificate chain is valid only until the earliest expiry of its certificates. A CA file is different: it may still contain an old CA beside the new one, so its latest expiry counts.
         return [
           { flag, path, expiresAt: flag.endsWith("ca-file") ? maxOf(expiryTimes) : minOf(expiryTimes) },
         ];

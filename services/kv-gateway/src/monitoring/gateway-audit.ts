@@ -19,13 +19,19 @@ import { registerAuditMetrics } from "./audit-metrics";
 export interface GatewayAuditOptions {
   /** The name of the gateway. */
   readonly name: string;
+  /** The path of the audit log file. */
   readonly auditLog: string;
+  /** The size at which the audit log file is rotated. */
   readonly auditLogFileBytes: number;
+  /** The maximum number of audit log files to keep. */
   readonly auditLogFiles: number;
+  /** The kinds of requests to record. */
   readonly auditLogRequests: readonly string[];
   readonly auditLogExceptUsers?: readonly string[] | undefined;
   readonly auditLogPrefixes?: readonly string[] | undefined;
+  /** What happens while the disk can't keep up with the audit log: entries are lost, or requests are refused. */
   readonly auditLogWhenBehind: "lose" | "refuse";
+  /** Whether each audit entry is also published on a NATS subject. */
   readonly auditLogSubject: "on" | "off";
 }
 
@@ -50,16 +56,18 @@ export interface AuditedGateway {
  * searches of the log.
  */
 export class GatewayAudit {
+  /** Records the clients' requests in the audit log. */
   readonly requests: RequestAudit;
   readonly #path: string;
   readonly #log: AuditLog;
-  #publish: ((line: string) => void) | undefined;
+  #publishEntry: ((line: string) => void) | undefined;
   #searchServer: AuditServer | undefined;
   #leaseExpiries: LeaseExpiries | undefined;
 
   private constructor(
     private readonly options: GatewayAuditOptions,
     private readonly dependencies: GatewayAuditDependencies,
+    /** A listening socket that serves as a lock, so that no other process writes the same audit log. */
     private readonly lock: Server,
   ) {
     this.#path = resolve(options.auditLog);
@@ -73,7 +81,7 @@ export class GatewayAudit {
       dependencies.clock,
       dependencies.wallClock,
       dependencies.logger,
-      (line) => this.#publish?.(line),
+      (line) => this.#publishEntry?.(line),
     );
     const filter = new AuditFilter({
       requests: options.auditLogRequests,
@@ -103,7 +111,7 @@ export class GatewayAudit {
     const { directory } = gateway;
     const { name, auditLogSubject } = this.options;
     if (auditLogSubject === "on")
-      this.#publish = (line) => void transport.publish(subjects.auditEntry, utf8(line));
+      this.#publishEntry = (line) => void transport.publish(subjects.auditEntry, utf8(line));
     this.#searchServer = new AuditServer(
       {
         id: randomBytes(8).toString("hex"),

@@ -17,12 +17,12 @@ export interface GatewayMetricsOptions {
  * where these exist. The values are read only when the metrics are collected.
  */
 export class GatewayMetrics {
-  /** The status of `#describedMember` at the last {@link collect}. */
+  /** The status that `#describedMember` returned at the last {@link collect}. That member is the one whose metrics this gateway reports. */
   #memberStatus: NodeStatus | undefined;
   /**
-   * The member that etcd's per-member metrics describe. This is the gateway's home member. A gateway without
-   * a home member picks the current leader, and keeps that member as long as it responds, because switching
-   * members would make the counters jump.
+   * The member that etcd's per-member metrics describe. This is the gateway's home member, if it has one.
+   *
+   * Otherwise the gateway picks the current leader. It keeps that member as long as the member responds, because switching members would make the counters jump.
    */
   #describedMember: MemberId | undefined;
   /**
@@ -30,10 +30,7 @@ export class GatewayMetrics {
    * gateway wouldn't otherwise notice that the leader is gone.
    */
   #hasLeader = false;
-  /**
-   * The services' status reports that the described member and the leader store. A fan-out sends its reports
-   * to the member from which it gets its events, which is usually the leader.
-   */
+  /** The status reports of services, collected from `#describedMember` and from the leader. The leader is asked too because a fan-out reports to the member that supplies its events, which is usually the leader. */
   #statusReports: readonly StatusReportWithAge[] = [];
 
   constructor(
@@ -43,7 +40,7 @@ export class GatewayMetrics {
       "tracker" | "queries" | "proposer" | "readers" | "directory" | "watch" | "activity"
     >,
     private readonly registry: MetricRegistry,
-    /** The registry for the metrics whose labels name services. */
+    /** The registry for the metrics that have the name of a client application (its service name) as a label. */
     private readonly namedRegistry = registry,
   ) {
     registerProcessMetrics(registry);
@@ -63,7 +60,7 @@ export class GatewayMetrics {
     const leader = this.gateway.tracker.leader?.member;
     this.#describedMember = this.gateway.directory.homeMember ?? this.#describedMember ?? leader;
     const member = this.#describedMember;
-    const finish = (
+    const finishCollection = (
       status: StatusWithMetrics | undefined,
       hasLeader: boolean,
       leaderStatus?: StatusWithReports,
@@ -74,12 +71,12 @@ export class GatewayMetrics {
       done(this.registry.text() + (status?.metrics ?? ""));
       if (status === undefined) this.#describedMember = undefined;
     };
-    if (member === undefined) return finish(undefined, false);
+    if (member === undefined) return finishCollection(undefined, false);
     this.gateway.queries.metrics(member, statusTimeoutMs, (status) => {
       if (leader === undefined || leader === member)
-        return finish(status, leader === member && status !== undefined);
+        return finishCollection(status, leader === member && status !== undefined);
       this.gateway.queries.statusReports(leader, statusTimeoutMs, (leaderStatus) =>
-        finish(status, leaderStatus !== undefined, leaderStatus),
+        finishCollection(status, leaderStatus !== undefined, leaderStatus),
       );
     });
   }
@@ -114,20 +111,20 @@ export class GatewayMetrics {
       "etcd_server_leader_changes_seen_total",
       "New leaders that the gateway has seen.",
     );
-    let lastLeader: string | undefined;
+    let lastLeaderAndTerm: string | undefined;
     tracker.onChange(() => {
       const { leader } = tracker;
-      const currentLeader = leader === undefined ? lastLeader : `${leader.member}@${leader.term}`;
-      if (currentLeader !== lastLeader) leaderChanges.value += 1;
-      lastLeader = currentLeader;
+      const currentLeaderAndTerm = leader === undefined ? lastLeaderAndTerm : `${leader.member}@${leader.term}`;
+      if (currentLeaderAndTerm !== lastLeaderAndTerm) leaderChanges.value += 1;
+      lastLeaderAndTerm = currentLeaderAndTerm;
     });
     const registerMemberGauge = (
       name: string,
       help: string,
-      read: (member: MemberId) => number | readonly Sample[],
+      readValue: (member: MemberId) => number | readonly Sample[],
     ): void =>
       registry.observe("gauge", name, help, () =>
-        this.#describedMember === undefined ? undefined : read(this.#describedMember),
+        this.#describedMember === undefined ? undefined : readValue(this.#describedMember),
       );
     registerMemberGauge("etcd_server_is_leader", "1 if the home member leads.", (member) =>
       toGaugeValue(tracker.leader?.member === member),
@@ -154,8 +151,8 @@ export class GatewayMetrics {
       "Watchers on all watch streams. In a member also those of NATS clients at its fan-out.",
       () => {
         const { watcherCount, localFanout } = this.gateway.watch;
-        const localReports = this.#statusReports.filter(({ sender }) => sender === localFanout?.toString(16));
-        return watcherCount + countWatchers(countNatsWatchers(localReports));
+        const localFanoutReports = this.#statusReports.filter(({ sender }) => sender === localFanout?.toString(16));
+        return watcherCount + countWatchers(countNatsWatchers(localFanoutReports));
       },
     );
     registry.observe("gauge", "quorate_nats_watchers", "Watchers of NATS clients in the whole cluster.", () =>
@@ -188,26 +185,26 @@ export class GatewayMetrics {
   #registerBatches(): void {
     const { registry } = this;
     const { proposer, readers } = this.gateway;
-    for (const [step, histogram] of Object.entries(this.gateway.activity.waits))
+    for (const [waitStage, histogram] of Object.entries(this.gateway.activity.waits))
       registry.registerHistogram(
         "quorate_gateway_wait_seconds",
         "Time that a request waited in the gateway's queue, and for a member's answer.",
         histogram,
-        { step },
+        { step: waitStage },
       );
     for (const [type, durations] of Object.entries(this.gateway.activity.transactions))
       durations.register(registry, type);
     const batchSenders = Object.entries({ write: proposer, ...readers });
-    const samples = (key: "batches" | "calls"): readonly Sample[] =>
-      batchSenders.map(([kind, { counters }]) => ({ labels: { kind }, value: counters[key] }));
+    const batchCounterSamples = (counterName: "batches" | "calls"): readonly Sample[] =>
+      batchSenders.map(([kind, { counters }]) => ({ labels: { kind }, value: counters[counterName] }));
     registry.observe("counter", "quorate_gateway_batches_total", "Batches that were sent to members.", () =>
-      samples("batches"),
+      batchCounterSamples("batches"),
     );
     registry.observe(
       "counter",
       "quorate_gateway_batched_calls_total",
       "Calls in the batches that were sent to members.",
-      () => samples("calls"),
+      () => batchCounterSamples("calls"),
     );
     registry.observe(
       "gauge",

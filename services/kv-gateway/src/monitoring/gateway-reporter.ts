@@ -8,13 +8,11 @@ import type { MemberId } from "../routing/leader-view";
 import type { Certificates } from "./certificates";
 
 export interface GatewayReporterOptions {
+  /** The name of the gateway. */
   readonly name: string;
   /** Distinguishes gateways with the same name. */
   readonly id: string;
-  /**
-   * Registers a function with the member in this process, so that the member can build the gateway's status
-   * report on demand. If absent, the gateway sends its report every second.
-   */
+  /** Set if a member runs in this process. It gives that member a function that builds the gateway's status report on demand. If this option is absent, the gateway sends its report to a member every second. */
   readonly setStatusReportSource?: ((provider: (() => StatusReport) | undefined) => void) | undefined;
 }
 
@@ -28,13 +26,12 @@ const RESEND_UNCHANGED_MS = 10_000;
  */
 export class GatewayReporter {
   readonly #timer: Timer;
+  /** The last status report that a member has confirmed as stored, and when it was sent. */
   #lastStoredReport: { readonly json: string; readonly at: number } | undefined;
-  /**
-   * The number of reports that failed. It also selects the receiver, so after each failure the next member
-   * gets the report.
-   */
+  /** The number of status reports that could not be stored. It is also used as an index into the list of members, so after each failure the next member gets the report. */
   #failureCount = 0;
-  readonly #counterId = randomBytes(4).toString("hex");
+  /** The key under which timeline events hold this gateway's counts of refused requests. It is new at each start. */
+  readonly #refusalCounterId = randomBytes(4).toString("hex");
 
   constructor(
     private readonly options: GatewayReporterOptions,
@@ -46,10 +43,10 @@ export class GatewayReporter {
     >,
     private readonly clock: Clock,
   ) {
-    const report = (): void => guardTelemetry("metrics", () => this.#report());
-    this.#timer = setAlignedInterval(clock, REPORT_INTERVAL_MS, report);
+    const tryReport = (): void => guardTelemetry("metrics", () => this.#report());
+    this.#timer = setAlignedInterval(clock, REPORT_INTERVAL_MS, tryReport);
     options.setStatusReportSource?.(() => this.#buildReport());
-    report();
+    tryReport();
   }
 
   close(): void {
@@ -58,7 +55,7 @@ export class GatewayReporter {
   }
 
   #reportRefusals(member: MemberId): void {
-    const { events, markReported } = this.gateway.activity.refusals.unreported(this.#counterId);
+    const { events, markReported } = this.gateway.activity.refusals.unreported(this.#refusalCounterId);
     if (events.length === 0) return;
     this.gateway.queries.timeline(member, { told: events }, REPORT_INTERVAL_MS, (status) => {
       if (status !== undefined) markReported();

@@ -18,15 +18,13 @@ import { toClientStatus, type FailureCode } from "../call/request-failure";
 /** An active alarm, `NOSPACE` or `CORRUPT`. */
 export type AlarmName = string;
 
+/** Receives the result of a health check. `reason` says why the check failed, and is `undefined` if it passed. */
 type HealthCallback = (reason: string | undefined, warning?: string) => void;
 
 /** The checks that a member in the same process adds to `/livez`. */
 export interface MemberLiveness {
   readonly checks: readonly HealthCheck[];
-  /**
-   * The conditions under which the liveness read is expected to succeed. If one of them fails, the member
-   * can't serve reads for a reason that a restart wouldn't fix, so the read is not checked.
-   */
+  /** The conditions under which the test read of `/livez` is expected to succeed. If a condition fails, the member can't serve reads, but a restart wouldn't help. `/livez` then skips the read. */
   readonly readPreconditions: readonly HealthCheck[];
 }
 
@@ -36,10 +34,12 @@ export interface HealthChecksDependencies {
   readonly watchCheck?: HealthCheck | undefined;
   /** Fails while another cluster of the same name runs. Default: it isn't checked. */
   readonly clusterCheck?: HealthCheck | undefined;
+  /** The gateway's Range method, with which the checks read a key. */
   readonly range: ApiMethod;
   readonly tracker: Pick<LeaderTracker, "leader">;
   readonly directory: Pick<MemberDirectory, "homeMember" | "isHomeReplaced" | "isLearner" | "isStandby">;
   readonly transport: Pick<Transport, "status">;
+  /** Tells whether the gateway is shutting down, and provides a health check for that. */
   readonly stopNotice: ShutdownState;
   /**
    * Reads the active alarms. The list is empty if no member responds in time. `warning` is shown to the
@@ -87,23 +87,23 @@ export class HealthChecks {
   /**
    * Runs the checks of `/health`. `done` gets the reason for a failure, which the endpoint shows.
    *
-   * @param exclude Alarms to ignore.
+   * @param ignoredAlarms Alarms to ignore.
    * @param serializable True: no leader is needed.
    */
-  checkHealth(exclude: readonly AlarmName[], serializable: boolean, done: HealthCallback): void {
+  checkHealth(ignoredAlarms: readonly AlarmName[], serializable: boolean, done: HealthCallback): void {
     const { stopNotice, clusterCheck } = this.dependencies;
     if (stopNotice.isStopping) return done("STOPPING");
     // Skip the split-brain check for liveness probes, which set `serializable`: a restart doesn't end a split
     // brain.
-    if (serializable || clusterCheck === undefined) return this.#checkOwnCluster(exclude, serializable, done);
+    if (serializable || clusterCheck === undefined) return this.#checkOwnCluster(ignoredAlarms, serializable, done);
     clusterCheck.run((fault) =>
-      fault === undefined ? this.#checkOwnCluster(exclude, false, done) : done(`TWO CLUSTERS: ${fault}`),
+      fault === undefined ? this.#checkOwnCluster(ignoredAlarms, false, done) : done(`TWO CLUSTERS: ${fault}`),
     );
   }
 
-  #checkOwnCluster(exclude: readonly AlarmName[], serializable: boolean, done: HealthCallback): void {
+  #checkOwnCluster(ignoredAlarms: readonly AlarmName[], serializable: boolean, done: HealthCallback): void {
     this.dependencies.alarms((activeAlarms, warning) => {
-      const alarm = activeAlarms.find((name) => !exclude.includes(name));
+      const alarm = activeAlarms.find((name) => !ignoredAlarms.includes(name));
       if (alarm !== undefined) return done(`ALARM ${alarm}`);
       if (!serializable && this.dependencies.tracker.leader === undefined) return done("RAFT NO LEADER");
       this.#sendProbeRead(serializable, (fault) => {
@@ -144,7 +144,7 @@ export class HealthChecks {
     // for its response.
     if (this.dependencies.transport.status !== "connected") return done("no connection to a broker");
     const request = etcdserverpb.RangeRequest.encode({ ...PROBE_REQUEST, serializable }).finish();
-    // `mayLag` is set because liveness probes must pass without a quorum, even at a lagging member.
+    // `mayLag` accepts a stale revision. Liveness probes must pass without a quorum, even at a lagging member.
     const context = {
       timeoutMs: Infinity,
       requireLeader: false,
@@ -163,8 +163,7 @@ export class HealthChecks {
     // While a standalone gateway's raft-node is being replaced by a new learner, the gateway still serves all
     // requests. So it must stay ready for its load balancer.
     if (directory.isHomeReplaced) return false;
-    // A standby is a learner that is not waiting to be promoted. It counts as ready, or a probe would restart
-    // it for ever.
+    // A standby is a learner that is meant to stay one. It counts as ready, because otherwise a failing probe would restart it again and again.
     return homeMember !== undefined && directory.isLearner(homeMember) && !directory.isStandby(homeMember);
   }
 }

@@ -12,7 +12,7 @@ export function registerNamedMetrics(
   activity: Pick<ActivityMeter, "totals" | "slowed">,
   sampler: Pick<UsageSampler, "rows">,
 ): void {
-  for (const [label, ranking] of [
+  for (const [label, rankingName] of [
     ["prefix", "prefixes"],
     ["user", "users"],
     ["service", "services"],
@@ -22,7 +22,7 @@ export function registerNamedMetrics(
       `quorate_${label}_requests_total`,
       `Requests for keys and leases, by ${label}.`,
       () =>
-        activity.totals(ranking).flatMap(({ name, requests, writes }) => [
+        activity.totals(rankingName).flatMap(({ name, requests, writes }) => [
           { labels: { [label]: name, kind: "read" }, value: requests - writes },
           { labels: { [label]: name, kind: "write" }, value: writes },
         ]),
@@ -31,7 +31,7 @@ export function registerNamedMetrics(
       "counter",
       `quorate_${label}_traffic_bytes_total`,
       `Bytes of requests and their answers, by ${label}.`,
-      () => activity.totals(ranking).map(({ name, bytes }) => ({ labels: { [label]: name }, value: bytes })),
+      () => activity.totals(rankingName).map(({ name, bytes }) => ({ labels: { [label]: name }, value: bytes })),
     );
   }
   for (const label of ["prefix", "user"] as const) {

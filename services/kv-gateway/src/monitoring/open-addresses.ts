@@ -7,7 +7,7 @@ export interface OpenAddressesDependencies {
   readonly logger: Pick<Logger, "warn">;
 }
 
-/** Returns the addresses that other machines can reach, and where clients need no certificate. */
+/** Returns the addresses that other machines can reach without a client certificate. */
 export function openAddresses(
   urls: readonly string[],
   settings: Pick<TlsSettings, "trustedCaFile" | "clientCertAuth">,
@@ -25,9 +25,9 @@ export function withoutCertificates(
 }
 
 /**
- * Logs a warning if these addresses, which need no client certificate, are served while authentication is
- * off. The check repeats at each change of users, because the auth state is known only after the start and
- * may change later.
+ * Logs a warning if `urls` are served while authentication is off. `urls` are addresses that need no client certificate.
+ *
+ * The check runs again at each change of users, because authentication may be turned on or off at any time, and its state isn't known at the start.
  */
 export function warnOfOpenAddresses(
   urls: readonly string[],

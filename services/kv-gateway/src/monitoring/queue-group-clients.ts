@@ -3,12 +3,13 @@ import { callerFromReplySubject, parseServiceHeader } from "@quorate/protocol";
 import { headerOf, type InboundMessage } from "@quorate/transport";
 
 const APPLICATION_NAMES_MAX = 10;
+/** An application is forgotten after this long without a request through the queue group. */
 const RETENTION_MS = 5 * 60_000;
 
 /**
- * Remembers the applications whose client library can't address a specific gateway and so uses the NATS queue
- * group, for `quorate doctor`. This happens if the broker doesn't let their messages through to the gateway's
- * inbox. Plain NATS clients are not counted: only batch requests are, which only the library sends.
+ * Remembers which applications send their requests through the NATS queue group, so that `quorate doctor` can list them. The client library normally addresses a specific gateway. It falls back to the queue group if the broker blocks its messages to that gateway's inbox.
+ *
+ * Only batch requests are recorded. Only the client library sends those, so plain NATS clients are not listed.
  */
 export class QueueGroupClients {
   readonly #lastSeenByName = new Map<string, Instant>();

@@ -21,6 +21,7 @@ import type { QueueGroupClients } from "./queue-group-clients";
 import { QueueSampler } from "../api/inspection/queue-sampler";
 import { UsageSampler } from "../api/inspection/usage-sampler";
 
+/** The gateway's running background tasks for the web UI and the metrics. Disposing it stops them. */
 export interface RunningInspection extends Disposable {
   /** The metrics whose labels name prefixes and users. */
   readonly namedMetrics: MetricRegistry;
@@ -31,10 +32,15 @@ export interface InspectionDependencies extends Pick<GatewayReporterOptions, "se
   readonly registry: MetricRegistry;
   readonly queueGroupClients: QueueGroupClients;
   readonly transport: Pick<Transport, "status" | "broker">;
+  /** Further certificate files of this process, whose expiry is reported. */
   readonly otherCertificates?: CertificateFiles;
+  /** Further addresses on which this process lets clients reach the cluster. */
   readonly otherAddresses?: readonly string[];
+  /** The addresses at which applications reach the broker that this process runs. */
   readonly ownBrokerUrls?: readonly string[] | undefined;
+  /** Returns the peer addresses that currently accept other members without a certificate. */
   readonly openPeerAddresses?: () => readonly string[];
+  /** The settings that make one listen address of this process less secure than the others. */
   readonly weaknesses?: GatewaySecurity["weaknesses"];
 }
 
@@ -115,10 +121,10 @@ function listOpenAddresses(
 
 function certificateFilesOf(options: GatewayProcessOptions): CertificateFiles {
   const { certFile, autoTls, autoTlsDirectory } = options;
-  const isGenerated = autoTls && certFile === undefined && autoTlsDirectory !== undefined;
+  const isCertificateGenerated = autoTls && certFile === undefined && autoTlsDirectory !== undefined;
   return {
     "--cert-file": certFile,
-    "--auto-tls": isGenerated ? join(autoTlsDirectory, "cert.pem") : undefined,
+    "--auto-tls": isCertificateGenerated ? join(autoTlsDirectory, "cert.pem") : undefined,
     "--trusted-ca-file": options.trustedCaFile,
     "--broker-cert-file": options.brokerCertFile,
     "--broker-trusted-ca-file": options.brokerTrustedCaFile,

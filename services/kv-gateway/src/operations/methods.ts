@@ -19,7 +19,7 @@ export interface ApiMethods {
 }
 
 /**
- * Returns the methods that are served over gRPC, and over HTTP/JSON if they have a path.
+ * Returns the methods that are served over gRPC. Those that have an HTTP path are also served over HTTP/JSON.
  *
  * @param audit Writes the requests to the audit log, if there is one.
  */
@@ -33,11 +33,11 @@ export function apiMethods(
   const streams: Record<string, StreamMethod> = {};
   for (const name of operationNames()) {
     const { permission } = OPERATIONS[name];
-    const { call, stream } = HANDLERS[name];
+    const { call: getUnaryMethod, stream: getStreamMethod } = HANDLERS[name];
     const meter = meters.createMessageMeter(name);
     const { request: requestType } = rpcSchemaOf(name);
-    if (call !== undefined) {
-      const rateLimitedMethod = gateway.rates.method(name, call(gateway));
+    if (getUnaryMethod !== undefined) {
+      const rateLimitedMethod = gateway.rates.method(name, getUnaryMethod(gateway));
       const permissionCheckedMethod = checkedMethod(
         name,
         permission,
@@ -54,8 +54,8 @@ export function apiMethods(
         meter,
       );
     }
-    if (stream !== undefined) {
-      const pacedMethod = gateway.streamPacer.stream(name, stream(gateway));
+    if (getStreamMethod !== undefined) {
+      const pacedMethod = gateway.streamPacer.stream(name, getStreamMethod(gateway));
       const rateLimitedMethod = gateway.rates.stream(
         name,
         withinMemory(name, pacedMethod, gateway.clientMemory),
@@ -71,10 +71,7 @@ export function apiMethods(
   return { unary, streams };
 }
 
-/**
- * Wraps a method with the permission check, and wraps that with the audit log, so that refused calls are
- * audited too.
- */
+/** Adds the permission check and audit logging to a method. The audit logging is the outer layer, so that it also records refused calls. */
 export function checkedMethod(
   name: string,
   permission: Permission,

@@ -27,6 +27,7 @@ export interface BatchDependencies {
   readonly scheduler: Scheduler;
   /** Returns the member id to put into response headers. */
   readonly answerAs: () => RespondAs;
+  /** The newest revision that the gateway has seen. Each response updates it. */
   readonly newestSeen: NewestRevision;
   /** Called for each call that is refused because the queue is full. */
   readonly limitReached?: (limit: QueueLimit) => void;
@@ -37,12 +38,9 @@ export interface BatchDependencies {
  * timer.
  */
 const DEADLINE_TOLERANCE_MS = 10;
-/** The minimum retry delay for a refused client. Otherwise the delay is the current queueing time. */
+/** The minimum delay that a refused client is told to wait before it retries. The delay is longer if calls currently wait longer than this in the queue. */
 const RETRY_MS_MIN = 100;
-/**
- * If any batch got a response within this time, the cluster is working. A call that times out in the queue is
- * then refused as overload instead of failing with a timeout.
- */
+/** The cluster counts as working if any batch got a response within this time. If a call times out in the queue while the cluster works, the cause is overload. The call then fails with "too many requests" instead of a timeout. */
 const RECENT_RESPONSE_MS = 500;
 
 /**
@@ -50,12 +48,12 @@ const RECENT_RESPONSE_MS = 500;
  * deadline, whether the call is queued or in flight.
  */
 export abstract class BatchSender<
-  C extends RoutedCall,
-  Batch extends { readonly calls: readonly C[] },
-> implements ActorRef<C> {
+  Call extends RoutedCall,
+  Batch extends { readonly calls: readonly Call[] },
+> implements ActorRef<Call> {
   /** Totals since the start, for metrics. */
   readonly counters = { batches: 0, calls: 0, failed: 0 };
-  protected readonly queue: CallQueue<C>;
+  protected readonly queue: CallQueue<Call>;
   protected readonly inFlight = new Set<Batch>();
   readonly #deadlineTimer: DeadlineTimer;
   #isSendScheduled = false;
@@ -77,6 +75,7 @@ export abstract class BatchSender<
     return this.queue.size === 0 && this.inFlight.size === 0;
   }
 
+  /** An early warning of overload: true if the queue has begun to fill up, or if memory is short. */
   get isFilling(): boolean {
     return this.queue.isFilling;
   }
@@ -85,7 +84,7 @@ export abstract class BatchSender<
    * Queues a call. The call fails at once if this sender is stopping, or if the queue is full and the call's
    * client has the largest share of the queue.
    */
-  tell(call: C): void {
+  tell(call: Call): void {
     if (this.#isStopping) return call.fail(definiteFailure("stopped"));
     this.queue.push(call);
     this.#deadlineTimer.fireBy(call.deadline, DEADLINE_TOLERANCE_MS);
@@ -113,7 +112,7 @@ export abstract class BatchSender<
   protected abstract sendBatches(): void;
 
   /** Returns the failure of a call whose deadline has passed. */
-  protected abstract deadlineFailure(call: C, isInFlight: boolean): RequestFailure;
+  protected abstract deadlineFailure(call: Call, isInFlight: boolean): RequestFailure;
 
   protected scheduleSend(): void {
     if (this.#isSendScheduled || this.queue.size === 0) return;
@@ -126,6 +125,7 @@ export abstract class BatchSender<
     this.sendBatches();
   };
 
+  /** Counts a new batch, and adds it to the batches in flight. */
   protected begin(batch: Batch): void {
     this.counters.batches += 1;
     this.counters.calls += batch.calls.length;
@@ -166,7 +166,7 @@ export abstract class BatchSender<
     );
   }
 
-  /** Records what the calls of a completed batch have cost. */
+  /** Records how much work the calls of a completed batch have caused at the member. The queue uses this to estimate the cost of later calls. */
   protected recordCosts({ calls }: Batch, results: readonly Result[]): void {
     this.#lastResponseAt = this.dependencies.clock.now();
     const headers = calls[0]!.attempt?.responseHeaders;
@@ -174,26 +174,26 @@ export abstract class BatchSender<
     this.queue.costs.learn(calls, results, applyMs + readMs);
   }
 
-  protected fail(call: C, failure: RequestFailure): void {
+  protected fail(call: Call, failure: RequestFailure): void {
     if (!call.settled) this.counters.failed += 1;
     call.fail(failure);
   }
 
   /** Refuses a call because of overload, and tells its client when to retry. */
-  protected refuse(call: C, limit: QueueLimit): void {
+  protected refuse(call: Call, limit: QueueLimit): void {
     this.dependencies.limitReached?.(limit);
     this.fail(call, tooManyRequests(Math.max(RETRY_MS_MIN, this.#lastQueueWaitMs)));
   }
 
   #failExpired(): void {
     const now = this.dependencies.clock.now();
-    const queueExpiry = this.queue.takeExpired(now);
+    const expiryResult = this.queue.takeExpired(now);
     const isClusterResponding = now - this.#lastResponseAt < RECENT_RESPONSE_MS;
-    for (const call of queueExpiry.expired) {
+    for (const call of expiryResult.expired) {
       if (isClusterResponding && call.startedAt < this.#lastResponseAt) this.refuse(call, "waiting-requests");
       else this.fail(call, this.deadlineFailure(call, false));
     }
-    let { next: nextDeadline } = queueExpiry;
+    let { next: nextDeadline } = expiryResult;
     for (const { calls } of this.inFlight) {
       for (const call of calls) {
         if (call.settled) continue;

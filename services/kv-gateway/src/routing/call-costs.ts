@@ -4,14 +4,11 @@ import type { Result } from "@quorate/wire";
 import type { RoutedCall } from "../call/routed-call";
 import { everyRange, prefixHash } from "./key-prefixes";
 
-/**
- * The fixed cost of a request, for sizing batches and for fair queuing. Costs are measured in bytes: the
- * overhead of a request equals about 1 KiB of payload, and each operation of a transaction adds a quarter of
- * that.
- */
-const CALL_COST = 1024;
-const OPERATION_COST = 256;
-/** The rate at which a member's work time is converted to a cost in bytes. */
+/** The fixed cost of a request. A cost is an estimate of a member's work, measured in bytes of payload, and is used to size batches and for fair queuing. The overhead of one request equals about 1 KiB of payload. */
+const FIXED_CALL_COST = 1024;
+/** The additional cost of each compare and operation in a transaction. */
+const TXN_OPERATION_COST = 256;
+/** Converts a member's work time to a cost: one millisecond of work counts as this many bytes of payload. */
 const COST_PER_MS = 64 * 1024;
 /** A call with a higher cost than this counts as bulk work, such as a large range or delete. */
 export const BULK_COST = 16 * 1024;
@@ -20,10 +17,7 @@ export const BULK_COST = 16 * 1024;
  * next call for too long.
  */
 const COST_MAX = 16 * BATCH_COST.max;
-/**
- * The maximum number of learned costs, each for one kind of call, connection and key prefix. The oldest is
- * evicted first.
- */
+/** The maximum number of remembered costs. One cost is remembered for each combination of call kind, connection and key prefix. The oldest is evicted first. */
 const LEARNED_COSTS_MAX = 4096;
 /**
  * All learned costs are dropped after this many consecutive cheap calls. Otherwise one expensive range would
@@ -37,26 +31,20 @@ const CHEAP_CALLS_MAX = 20_000;
  * key prefix.
  */
 export class CallCosts {
-  /**
-   * The costs that earlier responses have shown, by `costKeyOf`. Only high costs are stored, so the map is
-   * usually empty and needs no lookup.
-   */
+  /** The costs of earlier calls, learned from their responses. The map's key is the call's kind, connection and key prefix (`costKeyOf`). Only high costs are stored, so the map is usually empty and the lookup is skipped. */
   readonly #learnedCosts = new Map<string, number>();
-  /**
-   * The cost keys (see `costKeyOf`) whose last call turned out to be cheap. For these, a call's
-   * `assumedCostUnlessCheap` doesn't apply.
-   */
-  readonly #cheapKeys = new Set<string>();
+  /** The combinations of call kind, connection and key prefix (`costKeyOf`) whose last call was cheap. Their next call is not charged its precautionary minimum cost, `assumedCostUnlessCheap`. */
+  readonly #cheapCostKeys = new Set<string>();
   #consecutiveCheapCalls = 0;
 
   estimate(call: RoutedCall): number {
-    const cost = call.bytes.length + CALL_COST + countOperations(call.request) * OPERATION_COST;
+    const requestCost = call.bytes.length + FIXED_CALL_COST + countOperations(call.request) * TXN_OPERATION_COST;
     const learnedCost = this.#learnedCosts.size === 0 ? 0 : (this.#learnedCosts.get(costKeyOf(call)) ?? 0);
     const minimumCost =
-      call.assumedCostUnlessCheap > 0 && !this.#cheapKeys.has(costKeyOf(call))
+      call.assumedCostUnlessCheap > 0 && !this.#cheapCostKeys.has(costKeyOf(call))
         ? call.assumedCostUnlessCheap
         : 0;
-    return cost + Math.max(learnedCost, minimumCost, Math.min(call.assumedCost, COST_MAX));
+    return requestCost + Math.max(learnedCost, minimumCost, Math.min(call.assumedCost, COST_MAX));
   }
 
   /**
@@ -66,35 +54,34 @@ export class CallCosts {
    *   that touch many keys.
    */
   learn(calls: readonly RoutedCall[], results: readonly Result[], workMs: number): void {
-    const rangeCallCount = workMs === 0 ? 0 : calls.filter(touchesManyKeys).length;
+    const multiKeyCallCount = workMs === 0 ? 0 : calls.filter(touchesManyKeys).length;
     for (let index = 0; index < calls.length; index += 1) {
       const call = calls[index]!;
       const result = results[index]!;
-      // Members report no cost for reads, and no counter shows how many deleted rows a range had to skip. The
-      // member's work time reflects both, so it is converted to a cost.
+      // The cost is estimated from the member's work time too. Members report no cost for reads, and they don't count the deleted rows that a range had to skip. The work time includes both.
       const estimatedCost =
         (result.ok ? result.bytes.length : 0) +
-        (rangeCallCount > 0 && touchesManyKeys(call) ? (workMs * COST_PER_MS) / rangeCallCount : 0);
+        (multiKeyCallCount > 0 && touchesManyKeys(call) ? (workMs * COST_PER_MS) / multiKeyCallCount : 0);
       const cost = Math.max(estimatedCost, (result.cost?.bytes ?? 0) - call.bytes.length);
       if (call.assumedCostUnlessCheap > 0 && result.ok) this.#recordCheapness(costKeyOf(call), cost);
-      if (cost > BULK_COST) this.#remember(costKeyOf(call), Math.min(cost, COST_MAX));
-      else if (this.#learnedCosts.size > 0) this.#forget(costKeyOf(call));
+      if (cost > BULK_COST) this.#rememberCost(costKeyOf(call), Math.min(cost, COST_MAX));
+      else if (this.#learnedCosts.size > 0) this.#forgetCost(costKeyOf(call));
     }
   }
 
   #recordCheapness(costKey: string, cost: number): void {
-    if (this.#cheapKeys.size >= LEARNED_COSTS_MAX) this.#cheapKeys.clear();
-    if (cost > BULK_COST) this.#cheapKeys.delete(costKey);
-    else this.#cheapKeys.add(costKey);
+    if (this.#cheapCostKeys.size >= LEARNED_COSTS_MAX) this.#cheapCostKeys.clear();
+    if (cost > BULK_COST) this.#cheapCostKeys.delete(costKey);
+    else this.#cheapCostKeys.add(costKey);
   }
 
-  #forget(costKey: string): void {
+  #forgetCost(costKey: string): void {
     this.#learnedCosts.delete(costKey);
     this.#consecutiveCheapCalls += 1;
     if (this.#consecutiveCheapCalls > CHEAP_CALLS_MAX) this.#learnedCosts.clear();
   }
 
-  #remember(costKey: string, cost: number): void {
+  #rememberCost(costKey: string, cost: number): void {
     this.#consecutiveCheapCalls = 0;
     this.#learnedCosts.set(costKey, cost);
     if (this.#learnedCosts.size > LEARNED_COSTS_MAX)

@@ -24,10 +24,7 @@ export interface CallQueueOptions {
   readonly memory?: MemoryPressure | undefined;
 }
 
-/**
- * While memory is short, the queue holds at most `bytesMax`. Each call then counts as its request's size plus
- * an overhead of `callBytes`.
- */
+/** While memory is short, the queue holds at most `bytesMax` bytes. Each call then counts with the size of its request plus `callBytes` of overhead. */
 const LIMITS_UNDER_PRESSURE = { bytesMax: 6 * 1024 * 1024, callBytes: 4 * 1024 };
 /** A queue counts as filling up when it is above this fraction of its call limit or its byte limit. */
 const FILLING_FRACTION = 1 / 16;
@@ -47,6 +44,7 @@ export type QueueLimit = "memory" | "waiting-requests";
  * are queued fairly by client.
  */
 export class CallQueue<C extends RoutedCall> {
+  /** Estimates how much work each call will cause at a member, for sizing batches and for fair queuing. */
   readonly costs = new CallCosts();
   /** Calls of refused batches. They are sent again before all others. */
   #requeuedCalls: C[] = [];
@@ -124,18 +122,18 @@ export class CallQueue<C extends RoutedCall> {
    * is empty if no call is waiting.
    */
   takeBatch(callsMax = this.options.batchCallsMax, costMax: number = BATCH_COST.max): C[] {
-    const batchCapacity = { calls: callsMax, bytes: this.options.batchBytesMax, cost: costMax };
-    if (this.size === this.#newCalls.size && this.#doNewCallsFit(batchCapacity)) {
+    const remainingCapacity = { calls: callsMax, bytes: this.options.batchBytesMax, cost: costMax };
+    if (this.size === this.#newCalls.size && this.#doNewCallsFit(remainingCapacity)) {
       this.#queuedBytes = 0;
       return this.#newCalls.drain().filter(isPending);
     }
     const tryAddToBatch = (call: C, cost: number): boolean => {
       const fits =
-        batchCapacity.calls > 0 && call.bytes.length <= batchCapacity.bytes && cost <= batchCapacity.cost;
-      if (!fits && batchCapacity.calls < callsMax) return false;
-      batchCapacity.calls -= 1;
-      batchCapacity.bytes -= call.bytes.length;
-      batchCapacity.cost -= cost;
+        remainingCapacity.calls > 0 && call.bytes.length <= remainingCapacity.bytes && cost <= remainingCapacity.cost;
+      if (!fits && remainingCapacity.calls < callsMax) return false;
+      remainingCapacity.calls -= 1;
+      remainingCapacity.bytes -= call.bytes.length;
+      remainingCapacity.cost -= cost;
       return true;
     };
     const firstIndexNotFitting = this.#requeuedCalls.findIndex(

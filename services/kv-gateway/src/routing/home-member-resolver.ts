@@ -38,8 +38,10 @@ export class HomeMemberResolver implements Disposable {
   readonly #leaderChangeSubscription: Subscription;
   /** The member name to look for: the configured name, or the name of the member with the configured id. */
   #homeMemberName: string;
+  /** The first home member that was found. A different id later means that the member was replaced. */
   #firstHomeMember: MemberId | undefined;
-  #hasLoggedResult = false;
+  #hasLoggedHomeMember = false;
+  /** The applied index of the last status whose member list was used. */
   #lastAppliedIndex = 0;
   #roundRobinIndex = 0;
 
@@ -64,9 +66,9 @@ export class HomeMemberResolver implements Disposable {
     const { directory, queries, tracker } = this.routing;
     const { knownMembers } = directory;
     this.#roundRobinIndex += 1;
-    const target = tracker.leader?.member ?? knownMembers[this.#roundRobinIndex % knownMembers.length];
-    if (target === undefined) return;
-    queries.status(target, NODE_TIMEOUT_MS, (status) => {
+    const memberToAsk = tracker.leader?.member ?? knownMembers[this.#roundRobinIndex % knownMembers.length];
+    if (memberToAsk === undefined) return;
+    queries.status(memberToAsk, NODE_TIMEOUT_MS, (status) => {
       if (status !== undefined && status.members.length > 0) this.#updateHomeMember(status);
     });
   }
@@ -79,14 +81,13 @@ export class HomeMemberResolver implements Disposable {
     if (!isFromLeader && appliedIndex < this.#lastAppliedIndex) return;
     this.#lastAppliedIndex = appliedIndex;
     const matchingMember = this.#findMatchingMember(members);
-    // After a site failover, the members of the lost site are still listed as standbys, although they may
-    // never run again. Ignore such a member unless it has sent a leader notice.
+    // After a site failover, the members of the lost site are still listed as standbys, although they may never run again. Ignore such a member unless it has shown that it runs, by publishing a notice of who leads.
     const isInLostSite =
       matchingMember?.isStandby === true && ![...tracker.members].includes(matchingMember.id);
     const homeMember = isInLostSite ? undefined : matchingMember;
     if (homeMember === undefined && !isFromLeader) return;
-    if (homeMember?.id === directory.homeMember && this.#hasLoggedResult) return;
-    this.#hasLoggedResult = true;
+    if (homeMember?.id === directory.homeMember && this.#hasLoggedHomeMember) return;
+    this.#hasLoggedHomeMember = true;
     this.#firstHomeMember ??= homeMember?.id;
     directory.homeMember = homeMember?.id;
     directory.isHomeReplaced = homeMember?.id !== this.#firstHomeMember;

@@ -10,9 +10,9 @@ export const PREFIX_BYTES_MAX = 128;
  * depth 2 the prefix of `/registry/pods/default/web` is `/registry/pods/`.
  */
 export function prefixLength(key: Uint8Array, depth: number): number {
-  const end = Math.min(key.length, PREFIX_BYTES_MAX);
+  const scanEnd = Math.min(key.length, PREFIX_BYTES_MAX);
   let length = 0;
-  for (let index = 1, slashes = 0; index < end && slashes < depth; index += 1) {
+  for (let index = 1, slashes = 0; index < scanEnd && slashes < depth; index += 1) {
     if (key[index] !== SLASH) continue;
     slashes += 1;
     length = index + 1;
@@ -35,13 +35,13 @@ export function prefixHash(key: Uint8Array, depth: number): number {
 export function staysInPrefix(request: KeyRequest, key: Uint8Array): boolean {
   const length = prefixLength(key, 2);
   const hasTwoSegments = length > prefixLength(key, 1);
-  const sharesPrefix = (other: Uint8Array, bytes: number): boolean =>
-    key.subarray(0, bytes).every((byte, index) => other[index] === byte);
+  const sharesPrefix = (otherKey: Uint8Array, prefixBytes: number): boolean =>
+    key.subarray(0, prefixBytes).every((byte, index) => otherKey[index] === byte);
   return everyRange(request, ({ key: rangeStart, rangeEnd }) => {
     if (prefixLength(rangeStart, 2) !== length || !sharesPrefix(rangeStart, length)) return false;
     if (rangeEnd === undefined || rangeEnd.length === 0) return true;
-    // A range under a one-segment prefix may span several two-segment prefixes, so it doesn't qualify. A
-    // range over a whole prefix does: its range end is the prefix with the last slash incremented.
+    // A range stays within the prefix only if the prefix has two segments. With one segment, the range may span several two-segment prefixes.
+    // A range over a whole prefix is accepted too. Its end is the prefix with the last slash incremented by one.
     const isEndOfPrefix = rangeEnd.length === length && rangeEnd[length - 1] === SLASH + 1;
     return hasTwoSegments && sharesPrefix(rangeEnd, isEndOfPrefix ? length - 1 : length);
   });

@@ -49,7 +49,7 @@ interface PendingRequest extends RequestLimits {
    * fails.
    */
   mayHaveTakenEffect: boolean;
-  /** The failure code to report at the deadline, if a refusal by the leader explains the delay. */
+  /** Set once the leader has refused the request because another membership change is pending. At the deadline, this code is reported instead of a timeout. */
   lastRefusal: FailureCode | undefined;
   retryTimer: Timer | undefined;
 }
@@ -90,9 +90,9 @@ export class LeaderRequests {
     limits: RequestLimits,
     done: (outcome: RequestOutcome) => void,
   ): void {
-    const refusalCode = this.#isClosed ? "stopped" : "too-many-requests";
+    const codeIfRefused = this.#isClosed ? "stopped" : "too-many-requests";
     if (this.#isClosed || this.#pendingRequests.size >= PENDING_REQUESTS_MAX)
-      return done({ kind: "failed", failure: definiteFailure(refusalCode) });
+      return done({ kind: "failed", failure: definiteFailure(codeIfRefused) });
     const request: PendingRequest = {
       ...limits,
       payload: encodeMembershipChangeRequest(change),

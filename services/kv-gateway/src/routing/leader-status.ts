@@ -39,15 +39,14 @@ export class LeaderStatus {
    */
   #queryAll(
     members: readonly MemberId[],
-    knownStatus: NodeStatus,
+    followerStatus: NodeStatus,
     deadline: number,
     done: StatusCallback,
   ): void {
-    // Use only half of the remaining time, so that the caller still gets `knownStatus` before its deadline if
-    // a member hangs.
+    // Use only half of the remaining time. If a member hangs, the caller then still gets `followerStatus` before its deadline.
     const timeoutMs = Math.min(Math.floor((deadline - this.clock.now()) / 2), NODE_TIMEOUT_MS);
-    if (members.length === 0 || timeoutMs <= 0) return done(knownStatus);
-    let newestStatus = knownStatus;
+    if (members.length === 0 || timeoutMs <= 0) return done(followerStatus);
+    let newestStatus = followerStatus;
     let pendingCount = members.length;
     for (const member of members) {
       this.queries.status(member, timeoutMs, (status) => {

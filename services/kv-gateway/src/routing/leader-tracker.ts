@@ -21,16 +21,10 @@ export interface ReportedSpace extends StoreCapacity {
   readonly since: Instant;
 }
 
-/**
- * After a follower reports that it has lost the leader, some node must confirm that leader within this time.
- * Otherwise the gateway stops treating it as the leader.
- */
+/** When a follower reports that it has lost the leader, some node must confirm within this time that the leader still leads. Otherwise the gateway stops treating that member as the leader. */
 const LEADER_CONFIRM_TIMEOUT_MS = 1000;
-/**
- * When the leader reports that it has no memory for more leases, the gateway refuses new leases for this
- * long. The leader repeats the report twice a second while it applies.
- */
-const FULL_OF_LEASES_MS = 5000;
+/** When the leader reports that it has no memory for more leases, the gateway refuses new leases for this long. The leader repeats the report twice a second until it has memory again. */
+const REFUSE_LEASES_MS = 5000;
 
 /**
  * Tracks the current leader from the leader notices on the NATS subject `q.<cluster>.leader`. A node
@@ -46,21 +40,20 @@ export class LeaderTracker {
   readonly #changeListeners = new Set<() => void>();
   readonly #lossListeners = new Set<() => void>();
   readonly #noticeSubscription: Subscription;
-  readonly #statusSubscription: Subscription;
+  readonly #brokerStatusSubscription: Subscription;
   readonly #startedAt: Instant;
   #leader: KnownLeader | undefined;
   #lastKnownLeader: KnownLeader | undefined;
   #storeSpace: ReportedSpace | undefined;
-  #fullOfLeasesUntil = -Infinity;
+  #refuseLeasesUntil = -Infinity;
+  /** When the gateway last asked again because the leader had reported a lower term than the known one. */
   #lastLowerTermCheckAt = -Infinity;
   #pollTimer: Timer | undefined;
+  /** Runs while the gateway waits for a node to confirm the leader. */
   #confirmTimer: Timer | undefined;
+  /** Runs while there is no leader. When it fires, the `onLoss` listeners are called. */
   #lossTimer: Timer | undefined;
-  /**
-   * How long the cluster may be without a leader before the leader counts as lost, as given in the last
-   * notice. The nodes supply this value because it depends on whether they use a witness (an external
-   * tie-breaker).
-   */
+  /** How long the cluster may be without a leader before the `onLoss` listeners are called. The value comes from the last leader notice. The nodes supply it because it depends on whether they use a witness. */
   #reportedLostAfterMs = 0;
   #isClosed = false;
 
@@ -77,7 +70,7 @@ export class LeaderTracker {
     this.#startedAt = clock.now();
     this.#noticeSubscription = transport.subscribe(subjects.leader, ({ payload }) => this.#onNotice(payload));
     // Notices may have been missed while the connection was down.
-    this.#statusSubscription = transport.onStatus((status) => {
+    this.#brokerStatusSubscription = transport.onStatus((status) => {
       if (status === "connected") this.#requestNotices();
     });
     this.#scheduleLossNotification(this.#startedAt);
@@ -90,9 +83,9 @@ export class LeaderTracker {
   }
 
   /**
-   * Whether calls that require a leader are refused now. Right after the gateway's start, such calls wait for
-   * the first election instead. etcd opens its client port only after that election, so etcd's clients don't
-   * expect a refusal then, and give up a refused watch.
+   * Whether calls that require a leader are refused now.
+   *
+   * Right after the gateway's start, such calls wait for the first election instead. etcd opens its client port only after that election. So etcd's clients don't expect a refusal at the start, and they would give up a watch that is refused.
    */
   get isLeaderMissing(): boolean {
     if (this.#leader !== undefined) return false;
@@ -104,17 +97,14 @@ export class LeaderTracker {
     return this.#lastKnownLeader;
   }
 
-  /**
-   * The store's free space as the leader last reported it. It is reported only in the compaction mode
-   * "space".
-   */
+  /** The store's free space as the leader last reported it. The leader reports it only if its auto-compaction mode is "space". */
   get storeSpace(): ReportedSpace | undefined {
     return this.#storeSpace;
   }
 
   /** True if the leader has no memory for more leases. */
   get isFullOfLeases(): boolean {
-    return this.clock.now() < this.#fullOfLeasesUntil;
+    return this.clock.now() < this.#refuseLeasesUntil;
   }
 
   /** All members that have sent a leader notice, in the order of their first notice. */
@@ -166,7 +156,7 @@ export class LeaderTracker {
     this.#confirmTimer?.cancel();
     this.#lossTimer?.cancel();
     this.#noticeSubscription.unsubscribe();
-    this.#statusSubscription.unsubscribe();
+    this.#brokerStatusSubscription.unsubscribe();
     this.#changeListeners.clear();
   }
 
@@ -178,15 +168,15 @@ export class LeaderTracker {
     this.learn(notice);
     if (notice.sender !== this.#leader?.member || notice.term !== this.#leader.term) return;
     this.lineage = notice.lineage;
-    this.#fullOfLeasesUntil =
-      notice.isFullOfLeases === true ? this.clock.now() + FULL_OF_LEASES_MS : -Infinity;
+    this.#refuseLeasesUntil =
+      notice.isFullOfLeases === true ? this.clock.now() + REFUSE_LEASES_MS : -Infinity;
     this.#storeSpace = notice.room && { ...notice.room, since: this.clock.now() };
   }
 
   /**
-   * Asks the nodes for leader notices, and suspects the leader unless a node confirms it soon. A killed
-   * leader sends no final notice, and without a quorum no later term begins. So only the missing confirmation
-   * shows that the leader is gone.
+   * Asks the nodes who leads. Unless a node soon confirms this leader, the gateway stops using it.
+   *
+   * A killed leader sends no final notice, and without a quorum no later term begins. So only the missing confirmation shows that the leader is gone.
    */
   #requireConfirmation(leader: LeaderTerm): void {
     this.#confirmTimer?.cancel();

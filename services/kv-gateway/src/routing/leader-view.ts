@@ -24,6 +24,7 @@ const UNANSWERED_REQUESTS_MAX = 10;
  * it only as the leader of that term.
  */
 export class LeaderView {
+  /** The latest report of each node. `unanswered` counts the requests for a new notice that the node has ignored since. */
   readonly #reports = new Map<MemberId, LeaderReport & { unanswered: number }>();
   #leader: LeaderTerm | undefined;
 
@@ -63,9 +64,9 @@ export class LeaderView {
   }
 
   /**
-   * Called for each request for leader notices. Discards the report of any node that has ignored too many
-   * requests, and returns whether the leader changed. Old reports must expire, because after a disk rollback
-   * a departed node's term may be higher than any term that the cluster will reach.
+   * Called each time the gateway asks the nodes who leads. Discards the report of any node that has ignored too many of these requests, and returns whether the leader changed.
+   *
+   * Old reports must expire. If the cluster's disks are rolled back, the report of a node that has left may keep a higher term than the cluster will ever reach. That report would hide the real leader.
    */
   expireReports(): boolean {
     for (const [sender, report] of this.#reports) {
@@ -91,11 +92,11 @@ export class LeaderView {
         newestLeader = { member: leader, term };
     }
     if (newestLeader === undefined || newestLeader.term < highestTerm) return undefined;
-    const leadersReport = this.#reports.get(newestLeader.member);
+    const leadersOwnReport = this.#reports.get(newestLeader.member);
     const hasSteppedDown =
-      leadersReport !== undefined &&
-      leadersReport.term >= newestLeader.term &&
-      leadersReport.leader !== newestLeader.member;
+      leadersOwnReport !== undefined &&
+      leadersOwnReport.term >= newestLeader.term &&
+      leadersOwnReport.leader !== newestLeader.member;
     return hasSteppedDown ? undefined : newestLeader;
   }
 }

@@ -4,8 +4,8 @@ import type { LeaderTracker } from "./leader-tracker";
 import type { MemberId } from "./leader-view";
 import { type NodeQueries, NODE_TIMEOUT_MS } from "./node-queries";
 
-const REFRESH_MS = 5000;
-/** The refresh interval until the first response. */
+const MEMBER_LIST_REFRESH_MS = 5000;
+/** The refresh interval of the member list until a node has responded for the first time. */
 const INITIAL_REFRESH_MS = 200;
 
 /**
@@ -87,13 +87,13 @@ export class MemberDirectory {
     // Ask a different node each time, so that one node with a stale view can't keep the list stale. Also ask
     // nodes that aren't in the list, because all listed members may have been replaced.
     const candidates = this.knownMembers;
-    const target = candidates[this.#roundRobinIndex % Math.max(1, candidates.length)] ?? this.homeMember;
+    const memberToAsk = candidates[this.#roundRobinIndex % Math.max(1, candidates.length)] ?? this.homeMember;
     this.#roundRobinIndex += 1;
-    this.#timer = setAlignedTimer(this.clock, hasList ? REFRESH_MS : INITIAL_REFRESH_MS, () =>
+    this.#timer = setAlignedTimer(this.clock, hasList ? MEMBER_LIST_REFRESH_MS : INITIAL_REFRESH_MS, () =>
       this.#refresh(),
     );
-    if (target === undefined) return;
-    this.queries.status(target, NODE_TIMEOUT_MS, (status) => {
+    if (memberToAsk === undefined) return;
+    this.queries.status(memberToAsk, NODE_TIMEOUT_MS, (status) => {
       if (this.#isClosed || status === undefined || status.members.length === 0) return;
       const idsByRole: ByRole<MemberId[]> = { voter: [], learner: [] };
       for (const { id, role } of status.members) idsByRole[role].push(id);

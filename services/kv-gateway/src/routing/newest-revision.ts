@@ -17,10 +17,7 @@ export class NewestRevision implements SeenRevision {
     return this.#revision;
   }
 
-  /**
-   * The newest revision that was sent to a client. Revisions from the gateway's internal reads are excluded.
-   * These may come from another member, and would hide the lag of the gateway's own member.
-   */
+  /** The newest revision that was sent to a client. Revisions from the gateway's internal reads are excluded. Those reads may go to another member, and would hide the lag of the gateway's home member. */
   get clientVisibleRevision(): Revision {
     return this.#clientVisibleRevision;
   }
@@ -40,11 +37,11 @@ export class NewestRevision implements SeenRevision {
   }
 
   /**
-   * Records a revision from a response. `isHidden` is true if the response is for the gateway itself and no
+   * Records a revision from a response. `isHiddenFromClients` is true if the response is for the gateway itself and no
    * client sees it.
    */
-  record(revision: number, isHidden = false): void {
-    if (!isHidden && revision > this.#clientVisibleRevision)
+  record(revision: number, isHiddenFromClients = false): void {
+    if (!isHiddenFromClients && revision > this.#clientVisibleRevision)
       this.#clientVisibleRevision = revision as Revision;
     if (revision > this.#revision) this.#revision = revision as Revision;
   }
@@ -52,13 +49,13 @@ export class NewestRevision implements SeenRevision {
   /** Records the highest revision of the responses to one batch. */
   recordBatch(
     results: readonly ({ readonly ok: true; readonly bytes: Uint8Array } | { readonly ok: false })[],
-    areHidden = false,
+    areHiddenFromClients = false,
   ): void {
     // Revisions rise within a batch, so search from the end for the last response that has a revision.
     for (let index = results.length - 1; index >= 0; index -= 1) {
       const result = results[index]!;
       const revision = result.ok ? decodeHeaderRevision(result.bytes) : 0;
-      if (revision > 0) return this.record(revision, areHidden);
+      if (revision > 0) return this.record(revision, areHiddenFromClients);
     }
   }
 }

@@ -134,7 +134,7 @@ export class NodeQueries {
   }
 
   /**
-   * Sends a query that can take long.
+   * Sends a maintenance request, which can take long.
    *
    * @param done Gets "absent" if the node isn't connected, and `undefined` if it didn't answer within
    *   `timeoutMs`.

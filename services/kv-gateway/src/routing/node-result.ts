@@ -44,7 +44,7 @@ export function settleFromResult(
     call.succeed(result.bytes, result.next, isImmutable && result.bytes.length > COPIED_BYTES_MAX);
   else {
     const { code, detail, quota } = result.failure;
-    // `lostFailure` has an unknown outcome only for a write, so a failed read stays definite.
+    // A read never has an unknown outcome. The line below needs no check for reads, because `lostFailure.unknownOutcome` is true only for writes.
     call.fail({
       ...definiteFailure(code, detail),
       ...(quota && { quota }),

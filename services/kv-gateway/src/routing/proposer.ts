@@ -22,7 +22,7 @@
  * after a later write of its connection to the same key that may have taken effect. Such a call fails
  * instead.
  *
- * A write of the client library is valid for one leader only. It goes back to its client, which may have
+ * A write of Quorate's client library is valid for one leader only. After a leader change it is refused, because its client may have
  * given it up: see `WriteSequence`.
  */
 import {
@@ -90,6 +90,7 @@ interface WriteBatch {
   readonly calls: readonly WriteCall[];
   readonly leader: LeaderTerm;
   readonly sentAt: Instant;
+  /** The sequence numbers that clients have put on these writes, so that the leader can reject writes that a client has abandoned. */
   readonly stamps: readonly StampedCommands[] | undefined;
   /**
    * The time at which another batch was refused while this batch was in flight. This batch will then probably
@@ -104,10 +105,9 @@ interface WriteBatch {
  */
 const REFUSAL_WAIT_MS_MAX = 250;
 /**
- * The time after which a batch without a response may be considered lost. A brief outage of a route between
- * brokers loses batches, which would then fill the in-flight limit and block all writes until their
- * deadlines. So if no batch could be sent for this long, one extra batch is sent as a probe. If the probe
- * gets a response, the older batches no longer count towards the limit.
+ * The time after which a batch without a response may be considered lost.
+ *
+ * A brief outage of a route between brokers loses batches. They would fill the in-flight limit, and block all writes until their deadlines. So if no batch could be sent for this long, one extra batch is sent as a probe. If the probe gets a response, the older batches no longer count towards the limit.
  */
 const LOST_BATCH_MS = 1000;
 
@@ -117,8 +117,11 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
   readonly #writeFencing = new WriteFencing();
 
   readonly #retryTimer: DeadlineTimer;
+  /** Fails the batches of a deposed leader when its time to respond is over. */
   readonly #deposedLeaderTimer: DeadlineTimer;
+  /** Resumes sending after the wait for a batch that will probably be refused. */
   readonly #refusalWaitTimer: DeadlineTimer;
+  /** Sends an extra batch when the batches in flight may be lost: see `LOST_BATCH_MS`. */
   readonly #probeTimer: DeadlineTimer;
   readonly #leaderChangeSubscription: Subscription;
   /** The leader that refused the last batch. It gets no batch before `#retryTimer` expires. */
@@ -126,15 +129,15 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
   /** A leader that restarted during its term. It gets no more batches for that term. */
   #restartedLeader: LeaderTerm | undefined;
 
+  /** The number of the last batch that was sent. */
   #lastBatchSequence = 0;
+  /** The number of the last write that was sent. Each write is numbered when it is first sent. */
   #lastSendSequence = 0;
-  /**
-   * The time at which the last batch was sent. `#lastCompletedSentAt` is the send time of the newest batch
-   * that has got its results.
-   */
+  /** The time at which the last batch was sent. */
   #lastSentAt: Instant = -Infinity;
+  /** The time at which the newest batch that has got its results was sent. */
   #lastCompletedSentAt: Instant = -Infinity;
-  /** The maximum cost of a batch, if the leader has set such a limit in its last response. */
+  /** The maximum cost (estimated work) of a batch, if the leader has set such a limit in its last response. */
   #batchCostMax: number | undefined;
 
   constructor(
@@ -159,10 +162,7 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     return calls;
   }
 
-  /**
-   * The current write epoch, or `undefined` if no leader is known. The client library must send this epoch
-   * with its writes, and the epoch changes with each leader term.
-   */
+  /** The current write epoch, or `undefined` if no leader is known. The epoch identifies the leader's in-memory table of the clients' write sequence numbers, and changes with each term. The client library must send it with its writes. */
   get epoch(): string | undefined {
     const { leader } = this.dependencies.tracker;
     return leader && this.#writeFencing.epochOfTerm(leader.term);
@@ -201,8 +201,8 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     // that field inside `#send`.
     while (!isSameLeader(leader, this.#refusingLeader) && this.queue.size > 0) {
       const probeAt = this.#lastSentAt + LOST_BATCH_MS;
-      const isFull = this.#countInFlightTo(leader, now) >= this.options.batchesInFlightMax;
-      if (isFull && now < probeAt) return this.#probeTimer.fireBy(probeAt, 1);
+      const isAtInFlightLimit = this.#countInFlightTo(leader, now) >= this.options.batchesInFlightMax;
+      if (isAtInFlightLimit && now < probeAt) return this.#probeTimer.fireBy(probeAt, 1);
       const dequeuedCalls = this.queue.takeBatch(undefined, this.#batchCostMax);
       if (dequeuedCalls.length === 0) return;
       // Resent calls come first in a batch, so checking the first call is enough. A resent call must not
@@ -226,10 +226,7 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     return refusal === undefined;
   }
 
-  /**
-   * Called when a batch has taken effect or may have. Marks the earlier, still unanswered writes that
-   * conflict with the batch, because resending them now would reverse the order of writes.
-   */
+  /** Called when a batch has taken effect, or may have. Finds the earlier writes that are still unanswered and conflict with the batch, and marks them so that they are never resent. Resending them would reverse the order of writes. */
   #markEarlierWritesUnsafeToResend({ calls }: WriteBatch): void {
     const { requeued } = this.queue;
     if (requeued.length > 0) markUnsafeToResend(requeued, calls);
@@ -290,10 +287,7 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     this.scheduleSend();
   }
 
-  /**
-   * Fails the calls that the leader skipped because their write sequence was stale. Returns the batch with
-   * the remaining calls.
-   */
+  /** Fails the calls that the leader has skipped as stale, because their client had abandoned them or named an old epoch (see `WriteSequence`). Returns the batch with the remaining calls. */
   #refuseStale(batch: WriteBatch, staleCommands: StaleCommands): WriteBatch {
     const { term } = batch.leader;
     this.#writeFencing.setEpoch(term, staleCommands.generation);
@@ -314,7 +308,7 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     this.#markEarlierWritesUnsafeToResend(batch);
     this.recordCosts(batch, response.results);
     this.dependencies.newestSeen.recordBatch(response.results);
-    // If the rest of a large response is lost, the write took effect, but the caller can't know that.
+    // A large response is fetched in parts. If a later part is lost, the write has taken effect, but the caller can't know that.
     const partSource = {
       member: batch.leader.member,
       lostFailure: unknownOutcome("timeout-connection-lost"),
@@ -374,8 +368,7 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     const { tracker, clock } = this.dependencies;
     const { leader } = tracker;
     if (leader === undefined) return;
-    // Forget the restarted leader once there is another leader. After a disk rollback, the same member may
-    // legitimately win the same term again.
+    // Once there is another leader, lift the ban on the leader that had restarted during its term. After a disk rollback, the same member may legitimately win the same term again.
     if (!isSameLeader(leader, this.#restartedLeader)) this.#restartedLeader = undefined;
     if (!isSameLeader(leader, this.#refusingLeader)) {
       this.#refusingLeader = undefined;
@@ -389,10 +382,7 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     this.scheduleSend();
   }
 
-  /**
-   * Probes a deposed leader, and fails its batches early if the broker reports that its process is gone. They
-   * are also failed if a batch is already overdue and the probe gets no response either.
-   */
+  /** Sends a status request to a deposed leader, to fail its batches early if it is gone. It counts as gone if the broker reports no responders. It also counts as gone if the request times out while one of its batches is already overdue. */
   #failBatchesIfLeaderIsGone(member: MemberId): void {
     const { transport, subjects, clock } = this.dependencies;
     const { deposedGraceMs } = this.options;

@@ -9,9 +9,8 @@ import type { UnresponsiveMembers } from "./unresponsive-members";
  * Which members get reads:
  * - "spread": all members, round robin.
  * - "leader": the leader, which needs no other member to find the read index.
- * - "auto": the leader while there is one batch at a time, for low latency. If there are more, the member
- *   that the gateway represents, or round robin if it represents none.
- * - "home": the member that the gateway represents.
+ * - "auto": the leader while only one batch is in flight, for low latency. With more batches, the gateway's home member, or round robin if it has none.
+ * - "home": the gateway's home member.
  */
 export type ReadPreference = "auto" | "spread" | "leader" | "home";
 
@@ -59,17 +58,17 @@ export class ReadTargets implements TargetSelector {
   /**
    * Chooses a member.
    *
-   * @param tried Members that refused this batch or didn't respond. They are chosen again only if all have
+   * @param triedMembers Members that refused this batch or didn't respond. They are chosen again only if all have
    *   been tried.
    */
-  choose(tried: ReadonlySet<MemberId>, isOnlyBatch: boolean): MemberId | undefined {
+  choose(triedMembers: ReadonlySet<MemberId>, isOnlyBatchInFlight: boolean): MemberId | undefined {
     const members = this.options.learners ? this.directory.all : this.directory.voters;
     if (members.length === 0) return undefined;
     const responsiveMembers = filterOrKeepAll(members, (member) => !this.unresponsive.has(member));
-    const untriedMembers = filterOrKeepAll(responsiveMembers, (member) => !tried.has(member));
+    const untriedMembers = filterOrKeepAll(responsiveMembers, (member) => !triedMembers.has(member));
     return this.#pickFromCandidates(
       filterOrKeepAll(untriedMembers, (member) => !this.#isAvoided(member)),
-      isOnlyBatch,
+      isOnlyBatchInFlight,
     );
   }
 
@@ -83,8 +82,8 @@ export class ReadTargets implements TargetSelector {
     if (this.#avoidedUntil.size > 0) this.#avoidedUntil.delete(member);
   }
 
-  #pickFromCandidates(candidates: readonly MemberId[], isOnlyBatch: boolean): MemberId | undefined {
-    const preferred = this.#preferredMember(candidates, isOnlyBatch);
+  #pickFromCandidates(candidates: readonly MemberId[], isOnlyBatchInFlight: boolean): MemberId | undefined {
+    const preferred = this.#preferredMember(candidates, isOnlyBatchInFlight);
     if (preferred !== undefined && candidates.includes(preferred)) return preferred;
     this.#roundRobinIndex = (this.#roundRobinIndex + 1) >>> 0;
     // Avoid standbys (learners at another site). A standby may be behind a slow link, whose bandwidth is
@@ -96,14 +95,14 @@ export class ReadTargets implements TargetSelector {
     );
   }
 
-  #preferredMember(candidates: readonly MemberId[], isOnlyBatch: boolean): MemberId | undefined {
+  #preferredMember(candidates: readonly MemberId[], isOnlyBatchInFlight: boolean): MemberId | undefined {
     const { homeMember } = this.directory;
     const preference =
       (homeMember === undefined ? undefined : this.options.preferenceWithHome) ?? this.options.preference;
     if (preference === "spread") return undefined;
     const prefersLeader =
       preference === "leader" ||
-      (preference === "auto" && isOnlyBatch && !this.#isHomeMemberBetter(candidates));
+      (preference === "auto" && isOnlyBatchInFlight && !this.#isHomeMemberBetter(candidates));
     return prefersLeader ? this.tracker.leader?.member : homeMember;
   }
 
@@ -121,8 +120,8 @@ export class ReadTargets implements TargetSelector {
   }
 
   #isAvoided(member: MemberId): boolean {
-    const until = this.#avoidedUntil.get(member);
-    return until !== undefined && until > this.clock.now();
+    const avoidedUntil = this.#avoidedUntil.get(member);
+    return avoidedUntil !== undefined && avoidedUntil > this.clock.now();
   }
 }
 

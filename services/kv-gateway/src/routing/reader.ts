@@ -31,10 +31,10 @@ function encodeRead(
   reads: readonly ReadCall[],
   headerMemberId: RespondAs,
   serializable: boolean,
-  length?: ReadRequest["length"],
+  readLengthClass?: ReadRequest["length"],
 ): Uint8Array {
-  const takesLarge = reads.length === 1 && reads[0]!.prefersLarge;
-  const inParts = reads.length === 1 && reads[0]!.inParts;
+  const acceptsLargeResponse = reads.length === 1 && reads[0]!.prefersLarge;
+  const acceptsResponseInParts = reads.length === 1 && reads[0]!.inParts;
   let minRevision = 0;
   if (serializable) for (const read of reads) minRevision = Math.max(minRevision, read.minRevision);
   return encodeReadRequest({
@@ -42,9 +42,9 @@ function encodeRead(
     serializable,
     minRevision,
     answerAs: headerMemberId,
-    takesLarge,
-    length,
-    inParts,
+    takesLarge: acceptsLargeResponse,
+    length: readLengthClass,
+    inParts: acceptsResponseInParts,
   });
 }
 
@@ -60,7 +60,7 @@ export const SERIALIZABLE_READ: NodeRequestType<ReadCall> = {
   encode: (reads, headerMemberId) => encodeRead(reads, headerMemberId, true),
 };
 
-/** Returns the request type for reads that a member interleaves with its other work. */
+/** Returns the request type for long-running reads. A member interleaves such a read with its other work. */
 export function longRead(serializable: boolean, length: ReadRequest["length"]): NodeRequestType<ReadCall> {
   return {
     ...SERIALIZABLE_READ,
@@ -104,12 +104,14 @@ export interface ReaderOptions<C extends RoutedCall = ReadCall> {
    * response may need longer.
    */
   readonly attemptMs: number;
+  /** The upper limit for the timeout of an attempt, in milliseconds. */
   readonly attemptMsMax: number;
   /** The delay between two attempts. */
   readonly backOff: BackOffOptions;
 }
 
 export interface ReaderDependencies extends BatchDependencies {
+  /** Chooses the member for each attempt. */
   readonly targets: TargetSelector;
 }
 
@@ -118,8 +120,10 @@ interface ReadBatch<C extends RoutedCall> {
   /** The encoded request, which is the same for every attempt. */
   readonly payload: Uint8Array;
   readonly deadline: number;
+  /** The members that have refused this batch or didn't respond. */
   readonly tried: Set<MemberId>;
   readonly backOff: BackOff;
+  /** The timeout of the next attempt. */
   attemptMs: number;
   /** The number of attempts so far. */
   attempts: number;
@@ -212,13 +216,13 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Read
       this.#adaptBatchSize(response.results);
       this.recordCosts(batch, response.results);
       targets.succeeded(member);
-      const isImmutable = result.kind === "answer" && result.isLasting === true;
+      const isResponseBufferImmutable = result.kind === "answer" && result.isLasting === true;
       if (result.kind === "answer" && batch.calls.length > 1) preventRecycling(result.payload);
-      const areRevisionsHidden = batch.calls.every((call) => call.isRevisionHidden);
-      this.dependencies.newestSeen.recordBatch(response.results, areRevisionsHidden);
+      const areRevisionsHiddenFromClients = batch.calls.every((call) => call.isRevisionHidden);
+      this.dependencies.newestSeen.recordBatch(response.results, areRevisionsHiddenFromClients);
       const partSource = { member, lostFailure: definiteFailure("timeout-connection-lost") };
-      response.results.forEach((outcome, index) =>
-        settleFromResult(batch.calls[index]!, outcome, partSource, this.dependencies, isImmutable),
+      response.results.forEach((callResult, index) =>
+        settleFromResult(batch.calls[index]!, callResult, partSource, this.dependencies, isResponseBufferImmutable),
       );
       return this.#finish(batch);
     }
@@ -240,13 +244,13 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Read
   }
 
   #adaptBatchSize(results: readonly Result[]): void {
-    let completeCalls = 0;
+    let fullyAnsweredCalls = 0;
     let bytes = 0;
     for (const result of results) {
-      if (!result.ok || result.next === undefined) completeCalls += 1;
+      if (!result.ok || result.next === undefined) fullyAnsweredCalls += 1;
       if (result.ok) bytes += result.bytes.length;
     }
-    this.#batchSize.record(results.length, completeCalls, bytes);
+    this.#batchSize.record(results.length, fullyAnsweredCalls, bytes);
   }
 
   #attemptLater(batch: ReadBatch<C>): void {

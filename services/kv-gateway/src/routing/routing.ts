@@ -37,7 +37,9 @@ export interface RoutingOptions extends Pick<ReadTargetsOptions, "isLeaderFar"> 
   /** The nodes' minimum election timeout. */
   readonly electionTimeoutMs: number;
   readonly readPreference: Exclude<ReadPreference, "home">;
+  /** The maximum number of write batches in flight. */
   readonly writeBatchesInFlight: number;
+  /** The maximum number of read batches in flight, for each reader. */
   readonly readBatchesInFlight: number;
   /**
    * The maximum number of calls that may wait in each queue. Writes, linearizable reads and serializable
@@ -74,15 +76,12 @@ const BATCH_BYTES_MAX = 1024 * 1024;
  */
 const LEASE_BATCHES_IN_FLIGHT = 16;
 /**
- * The options for expensive reads that a member runs in several steps, such as sorted ranges. These reads
- * share one thread, so running more at once would only make each slower. The timeout of an attempt is long,
- * because an early retry would double the work.
+ * The options for expensive reads that a member runs in several steps, such as sorted ranges.
+ *
+ * Few batches may be in flight: the member runs these reads on one thread, so more at once would only make each slower. The timeout of an attempt is long, because an early retry would double the work.
  */
 const STEPPED_READ_OPTIONS = { batchesInFlightMax: 2, attemptMs: 4000 };
-/**
- * The maximum number of leases in one batch of requests that list a lease's keys. The batch is small because
- * writes wait while the leader reads those keys.
- */
+/** The maximum number of requests in a batch, for requests that list the keys of a lease. The batch is small because writes wait while the leader reads those keys. */
 const LISTED_LEASES_MAX = 4;
 /**
  * The maximum timeout of one attempt to read a large range. The first part of the response has up to 2 MiB,
@@ -95,7 +94,9 @@ const BACK_OFF = { firstMs: 10, maxMs: 500 };
 export class Routing {
   readonly tracker: LeaderTracker;
   readonly leaderContact: LeaderContact;
+  /** Finds out why a request has timed out. */
   readonly timeoutCause: TimeoutCause;
+  /** Sends single requests, without batching, to one node. */
   readonly queries: NodeQueries;
   readonly directory: MemberDirectory;
   readonly newestSeen = new NewestRevision();
@@ -105,10 +106,7 @@ export class Routing {
   readonly serializable: Reader;
   /** Large ranges have readers of their own, so that short reads don't wait for them. */
   readonly long: Readers;
-  /**
-   * The readers for sorted ranges and transactions that a member runs in many steps. These calls are sent one
-   * per batch, so that they don't fill the batches of large ranges.
-   */
+  /** The readers for sorted ranges and transactions that a member runs in many steps. Each such call is sent in a batch of its own, so that it takes no room in the batches of large ranges. */
   readonly stepped: Readers;
   /**
    * The readers for users and roles. They have their own queues, so that a full queue of key reads doesn't
@@ -128,10 +126,7 @@ export class Routing {
    * out the jobs to keep two workers from getting the same job.
    */
   readonly jobPolls: Reader;
-  /**
-   * The reader that lists all leases. A gateway that isn't tied to one member (its home member) asks the
-   * leader first, so that a client sees a lease that it has just been granted.
-   */
+  /** The reader that lists all leases. A gateway without a home member asks the leader first, so that a client sees a lease that it has just been granted. */
   readonly leaseLister: Reader;
   readonly #unresponsiveMembers: UnresponsiveMembers;
   readonly #readers: readonly Pick<Reader, "idle" | "isFilling" | "close">[];
@@ -162,8 +157,7 @@ export class Routing {
     this.linearizable = this.#newReader(false, readPreference);
     this.serializable = this.#newReader(true, readPreference);
     this.authReaders = this.#newReaders(readPreference, () => ({ queue: this.#unthrottledQueueOptions }));
-    // Large reads prefer the gateway's home member (the member that it is tied to). Transferring a large
-    // response from another member would cost more than the home member's request for a read index.
+    // Large reads prefer the gateway's home member. The home member must ask the leader for a read index, but that is cheaper than transferring a large response from another member.
     const largeReadPreference = readPreference === "auto" ? "home" : readPreference;
     this.long = this.#newReaders(largeReadPreference, (serializable) => ({
       attemptMsMax: LONG_ATTEMPT_MS_MAX,
@@ -212,18 +206,15 @@ export class Routing {
     });
     this.leaderRequests = new LeaderRequests(transport, subjects, clock, tracker, this.timeoutCause);
     this.#readers = [
-      ...[this, this.long, this.stepped, this.authReaders].flatMap((pair) => [
-        pair.linearizable,
-        pair.serializable,
+      ...[this, this.long, this.stepped, this.authReaders].flatMap((readerPair) => [
+        readerPair.linearizable,
+        readerPair.serializable,
       ]),
       ...[this.leaseReader, this.leaseKeys, this.leaderState, this.jobPolls, this.leaseLister],
     ];
   }
 
-  /**
-   * Returns the member id for all response headers. Clients expect one id from one endpoint, whichever member
-   * responds.
-   */
+  /** Returns the member id to put into all response headers. Clients expect one endpoint to report the same id every time, whichever member has served the request. */
   readonly answerAs = (): RespondAs => this.directory.homeMember ?? this.tracker.leader?.member;
 
   /** True if no call is running. */
@@ -257,10 +248,7 @@ export class Routing {
     };
   }
 
-  /**
-   * The options of a queue that ignores memory pressure. Leases may be what fills the memory, and their
-   * renewals must go on.
-   */
+  /** The options of a queue that accepts calls even while memory is short. Lease renewals need such a queue: the leases themselves may be what fills the memory, and they must still be renewed. */
   get #unthrottledQueueOptions(): CallQueueOptions {
     return { ...this.#queueOptions, memory: undefined };
   }

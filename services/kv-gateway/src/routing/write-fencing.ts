@@ -3,18 +3,16 @@ import type { StampedCommands } from "@quorate/wire";
 import type { WriteCall } from "../call/routed-call";
 
 /**
- * The gateway's part of write fencing, which keeps a client's abandoned write from taking effect after a
- * later write. The gateway tracks the leader's epoch, and forwards the sequence stamps that clients put on
- * their writes. `WriteSequence` explains the protocol.
+ * The gateway's part of write fencing. Write fencing keeps a write that its client has abandoned from taking effect after a later write.
+ *
+ * Clients put a stamp with a sequence number on their writes, and the leader keeps a table of the abandoned numbers. The id of that table is the epoch. The gateway tracks the epoch and forwards the stamps. `WriteSequence` explains the protocol.
  */
 export class WriteFencing {
   #term = 0;
+  /** A counter that the leader keeps within its term. Term and generation together form the epoch. */
   #generation = 0;
   #epoch = "";
-  /**
-   * For each client message whose writes must keep their order, the number of the last proposal that carried
-   * some of those writes.
-   */
+  /** The writes of one client message may be split over several proposals. For each message whose writes must keep their order, this map holds the number of the last proposal that carried some of them. */
   readonly #lastProposals = new WeakMap<WriteSequence, number>();
 
   /** Returns the fencing epoch (`TERM.GENERATION`) of the leader of this term. */
@@ -30,25 +28,24 @@ export class WriteFencing {
   }
 
   /**
-   * Returns the clients' sequence stamps for a proposal, one for each run of consecutive calls with the same
-   * stamp. Returns `undefined` if no call has a stamp.
+   * Returns the stamps (the clients' write sequence numbers) for a proposal. Consecutive calls with the same stamp share one entry. Returns `undefined` if no call has a stamp.
    *
    * @param calls The calls in the proposal. Their stamps have the epoch that {@link epochOfTerm} last
    *   returned.
    */
-  stampsForProposal(calls: readonly WriteCall[], proposal: number): StampedCommands[] | undefined {
+  stampsForProposal(calls: readonly WriteCall[], proposalNumber: number): StampedCommands[] | undefined {
     let stamps: StampedCommands[] | undefined;
-    for (let position = 0, count; position < calls.length; position += count) {
+    for (let position = 0, runLength; position < calls.length; position += runLength) {
       const { stamp } = calls[position]!;
-      for (count = 1; position + count < calls.length && calls[position + count]!.stamp === stamp;)
-        count += 1;
+      for (runLength = 1; position + runLength < calls.length && calls[position + runLength]!.stamp === stamp;)
+        runLength += 1;
       if (stamp === undefined) continue;
       const { client, sequence, highestAbandoned, repeatsKeys } = stamp;
       const previousProposal = repeatsKeys ? (this.#lastProposals.get(stamp) ?? 0) : 0;
-      if (repeatsKeys) this.#lastProposals.set(stamp, proposal);
+      if (repeatsKeys) this.#lastProposals.set(stamp, proposalNumber);
       (stamps ??= []).push({
         position,
-        count,
+        count: runLength,
         client,
         sequence,
         givenUp: highestAbandoned,

@@ -4,7 +4,7 @@ import { DESCRIBED_OPERATIONS } from "../middleware/audit/described-operations";
 /** The smallest file size of the audit log. Smaller files would be rotated all the time. */
 const FILE_BYTES_MIN = 1024 * 1024;
 
-/** The settings of the audit log that gateways and members share. */
+/** The options of the audit log. Both gateways and members accept them. */
 export const AUDIT_SETTINGS = {
   auditLog: {
     schema: text().optional(),
@@ -52,7 +52,7 @@ export const AUDIT_SETTINGS = {
 
 const REQUEST_KINDS = ["write", "read", "renew", "login", "admin", "denied"];
 
-/** Returns one sentence for each audit setting that has no effect. */
+/** Validates the audit settings. Returns an error message for each setting that would have no effect. */
 export function checkAuditSettings({
   auditLog,
   auditLogRequests,

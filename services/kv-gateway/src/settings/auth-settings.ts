@@ -1,7 +1,7 @@
 import { integer } from "@quorate/options";
 import { TOKEN_SETTINGS } from "@quorate/tokens";
 
-/** The settings of logins that gateways and members share. */
+/** The authentication options. Both gateways and members accept them. */
 export const AUTH_SETTINGS = {
   ...TOKEN_SETTINGS,
   bcryptCost: {

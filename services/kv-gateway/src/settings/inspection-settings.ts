@@ -33,6 +33,6 @@ export function checkInspectionSettings(options: {
   readonly page: "on" | "off";
   readonly listenPageUrls?: readonly string[] | undefined;
 }): string[] {
-  const isContradiction = options.page === "off" && options.listenPageUrls !== undefined;
-  return isContradiction ? ["--listen-page-urls can't be used with --page off"] : [];
+  const hasConflictingFlags = options.page === "off" && options.listenPageUrls !== undefined;
+  return hasConflictingFlags ? ["--listen-page-urls can't be used with --page off"] : [];
 }

@@ -4,7 +4,7 @@ import { integer } from "@quorate/options";
 const STREAMS_LIMIT = 2 ** 32 - 1;
 const REQUEST_RATE_MAX = 1_000_000_000;
 
-/** The limits for clients that gateways and members share. */
+/** The options that limit clients' connections and request rates. Both gateways and members accept them. */
 export const LIMIT_SETTINGS = {
   maxConnections: {
     schema: integer(1, 10_000_000).optional(),

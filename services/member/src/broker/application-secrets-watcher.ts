@@ -5,7 +5,7 @@ import { backgroundClock, setAlignedInterval, messageOf, type Timer } from "@quo
 import { readApplicationLogins, readSecretList, type BrokerLogin, type SecretList } from "@quorate/broker";
 import type { Logger } from "@quorate/telemetry";
 
-const CHECK_MS = 1000;
+const DIRECTORY_CHECK_INTERVAL_MS = 1000;
 const COPY_ALL_REMEDY =
   "run quorate broker-config with all applications, and copy all of credentials/ to this member";
 
@@ -18,22 +18,22 @@ type UpdateLogins = (logins: readonly BrokerLogin[]) => Promise<void>;
  */
 export class ApplicationSecretsWatcher {
   #logins: readonly BrokerLogin[];
-  /**
-   * The fingerprint of the directory's files at the last check. The next two fields have the fingerprint at
-   * the last successful read, and at the last logged error.
-   */
+  /** The fingerprint of the directory's files at the last check. A fingerprint changes whenever a file changes. */
   #lastCheckedFingerprint: string | undefined;
+  /** The fingerprint of the directory's files when they were last read successfully. */
   #lastReadFingerprint: string | undefined;
+  /** The fingerprint of the directory's files when an error was last logged, so that the error is logged only once. */
   #lastLoggedFingerprint: string | undefined;
   /**
    * The logins that the broker currently accepts. They differ from `#logins` until the broker's configuration
    * has been rewritten.
    */
   #loginsAtBroker: readonly BrokerLogin[];
+  /** The secret files that applications.txt doesn't list, and about which a warning was already logged. */
   readonly #warnedUnlistedFiles = new Set<string>();
   /** The last contents of applications.txt that were read. They stay in force while that file is missing. */
   #secretList: SecretList | undefined;
-  #isListMissing = false;
+  #isSecretListMissing = false;
 
   /** @throws {BrokerAccessError} The directory can't be used. */
   constructor(
@@ -48,9 +48,10 @@ export class ApplicationSecretsWatcher {
     return this.#logins;
   }
 
+  /** Starts to check the directory periodically, and calls `updateLogins` when the logins change. */
   follow(updateLogins: UpdateLogins): Timer {
     let runningCheck: Promise<void> | undefined;
-    return setAlignedInterval(backgroundClock, CHECK_MS, () => {
+    return setAlignedInterval(backgroundClock, DIRECTORY_CHECK_INTERVAL_MS, () => {
       runningCheck ??= this.check(updateLogins).finally(() => (runningCheck = undefined));
     });
   }
@@ -101,14 +102,14 @@ export class ApplicationSecretsWatcher {
     const list = readSecretList(this.directory);
     this.#secretList = list ?? this.#secretList;
     const logins = readApplicationLogins(this.directory, warn, { ...options, list: this.#secretList });
-    if (list === undefined && !this.#isListMissing)
+    if (list === undefined && !this.#isSecretListMissing)
       this.logger.warn(
         `${this.directory} has no applications.txt: the last one stays in force, but this member can't restart`,
         {
           remedy: COPY_ALL_REMEDY,
         },
       );
-    this.#isListMissing = list === undefined;
+    this.#isSecretListMissing = list === undefined;
     return logins;
   }
 }

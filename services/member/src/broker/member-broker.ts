@@ -44,6 +44,7 @@ export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | 
      * the broker. `undefined` if applications connect to the broker itself.
      */
     readonly gatewayDirectLink: DirectLinkProvider | undefined;
+    /** Lets the NATS proxy send its clients to other members. `undefined` if there is no proxy. */
     readonly lameDuck: NatsProxy["lameDuck"] | undefined;
     /**
      * Whether the broker currently refuses all connections from peers: see {@link locksPeerUrlsWhileAlone}.
@@ -60,12 +61,9 @@ export interface MemberBrokerDependencies {
   readonly settings: MemberSettings;
   /** Last known peer URLs of the other members. */
   readonly peers: readonly string[];
-  /** Peer URLs that the broker doesn't dial until `connect` names them. */
+  /** Peer URLs that the broker must not dial yet. A later call of `connect` can allow them. */
   readonly blockedUrls?: readonly string[] | undefined;
-  /**
-   * Set after a recovery, while former members are expected to return. Their peer URLs may be unknown, so the
-   * broker must accept connections from any peer.
-   */
+  /** Set after `quorate recover`, while the former members are expected to rejoin. Their peer URLs may be unknown, so the broker must accept connections from any peer. */
   readonly expectsMembers: boolean;
   /** The cluster details that are encoded in the broker's server name. */
   readonly serverNameFields: Omit<ServerNameFields, "member">;
@@ -146,13 +144,13 @@ export async function startMemberBroker(
   broker.setRoutesLocked(isLocked);
   broker.start();
   const reload = (): Promise<void> => natsProxy?.betweenLogins(() => broker.reload()) ?? broker.reload();
-  let lastRewrite = Promise.resolve();
-  const reconfigure = (change: (text: string) => string): Promise<void> => {
-    const rewrite = lastRewrite.then(async () => {
-      await replaceFileAsync(configPath, change(await readFile(configPath, "utf8")));
+  let lastConfigRewrite = Promise.resolve();
+  const reconfigure = (editConfig: (text: string) => string): Promise<void> => {
+    const rewrite = lastConfigRewrite.then(async () => {
+      await replaceFileAsync(configPath, editConfig(await readFile(configPath, "utf8")));
       await reload();
     });
-    lastRewrite = rewrite.catch(() => undefined); // the caller reports it
+    lastConfigRewrite = rewrite.catch(() => undefined); // the caller of `reconfigure` reports the error
     return rewrite;
   };
   routes.started({
@@ -233,7 +231,7 @@ function createNatsProxy(
   if (!isEncryptedUrl(url)) return new NatsProxy({ ...proxyOptions, tls: undefined }, { logger });
   const tls = toTlsOptions({
     ...options,
-    // The gateway then finds this certificate.
+    // The gateway uses the same directory, so it finds the certificate that is generated here.
     autoTlsDirectory: autoTlsDirectoryOf(options),
     listenClientUrls: [...options.listenClientUrls, url],
     advertiseClientUrls: options.advertiseClientUrls ?? [],
@@ -243,9 +241,9 @@ function createNatsProxy(
 }
 
 /**
- * Replaces port 0 in the peer URLs with a free port. Test tools start a single etcd with peer port 0, so that
- * the system chooses a port, but nats-server treats 0 as no port at all. The member list keeps the 0, so that
- * the member's id doesn't depend on the chosen port.
+ * Replaces port 0 in the peer URLs with a free port. Test tools start a single etcd with peer port 0, and expect the system to choose a port. But nats-server treats 0 as no port at all.
+ *
+ * The member list keeps port 0, so that the member's id doesn't depend on the chosen port.
  */
 async function withChosenPeerPorts(options: MemberOptions): Promise<MemberOptions> {
   const urlsWithChosenPort = new Map<string, string>();
@@ -255,8 +253,8 @@ async function withChosenPeerPorts(options: MemberOptions): Promise<MemberOption
   }
   if (urlsWithChosenPort.size === 0) return options;
   const listenPeerUrls = options.listenPeerUrls.map((url) => urlsWithChosenPort.get(url) ?? url);
-  const advertised = advertisedPeerUrls(options);
-  const initialAdvertisePeerUrls = advertised.some((url) => url.endsWith(":0")) ? listenPeerUrls : advertised;
+  const advertisedUrls = advertisedPeerUrls(options);
+  const initialAdvertisePeerUrls = advertisedUrls.some((url) => url.endsWith(":0")) ? listenPeerUrls : advertisedUrls;
   return { ...options, listenPeerUrls, initialAdvertisePeerUrls };
 }
 

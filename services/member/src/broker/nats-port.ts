@@ -6,7 +6,7 @@ import { isEncryptedUrl } from "@quorate/options";
 import { PortReservations } from "@quorate/programs";
 import type { NatsAccess } from "../options/nats-access";
 
-const HOST = "127.0.0.1";
+const LOOPBACK_HOST = "127.0.0.1";
 /**
  * The ports that a member's broker tries. NATS's default port comes first, so that programs find the broker
  * without being given an address.
@@ -14,13 +14,10 @@ const HOST = "127.0.0.1";
 export const NATS_PORTS: readonly number[] = Array.from({ length: 10 }, (_, offset) => 4222 + offset);
 
 export function localNatsUrl(port: number): string {
-  return `nats://${HOST}:${port}`;
+  return `nats://${LOOPBACK_HOST}:${port}`;
 }
 
-/**
- * Chooses those ports of a member's broker that the options don't set. The ports are reserved, so members
- * that start at the same time get different ports.
- */
+/** Chooses ports for a member's broker where the options don't set them. Each chosen port is reserved, so members that start at the same time get different ports. */
 export class NatsPorts implements Disposable {
   readonly #reservations = new PortReservations();
   /** The chosen ports, by the name of the file that stores each for the next start. */
@@ -41,8 +38,7 @@ export class NatsPorts implements Disposable {
       ? await this.#chooseUrl("nats-port", NATS_PORTS, isEncrypted ? proxyUrl : undefined)
       : access.listenNatsUrl;
     if (proxyUrl === undefined || isEncrypted) return { ...access, listenNatsUrl: url };
-    // A broker behind the NATS proxy can announce only one address to clients. Clients with a secret rely on
-    // learning all addresses, so in this case they connect to the broker without the proxy.
+    // A broker behind the NATS proxy can announce only one address to clients. But clients with a secret need to learn all of its addresses. So if there are several, these clients connect to the broker directly, and there is no proxy.
     if (natsAdmits === "with-secret" && hasSeveralAddresses(url))
       return { ...access, natsProxyUrl: undefined };
     return { ...access, natsProxyUrl: url, listenNatsUrl: await this.#chooseUrl("inner-port", [], url) };
@@ -61,7 +57,7 @@ export class NatsPorts implements Disposable {
   }
 
   /**
-   * Chooses the port of the last start, else the first free one of `preferredPorts`, else any.
+   * Chooses a free port, and returns its URL. It tries the port of the last start, which is stored in `file`, then `preferredPorts`, and then any port.
    *
    * @param excludedUrl An address that this process will listen on itself.
    */
@@ -69,7 +65,7 @@ export class NatsPorts implements Disposable {
     const ports = [...this.#lastPort(file), ...preferredPorts].filter(
       (port) => !excludedUrl?.endsWith(`:${port}`),
     );
-    const port = await this.#reservations.choose(HOST, ports);
+    const port = await this.#reservations.choose(LOOPBACK_HOST, ports);
     this.#chosenPortByFile.set(file, port);
     return localNatsUrl(port);
   }

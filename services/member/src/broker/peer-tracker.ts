@@ -17,12 +17,13 @@ export interface PeerTrackerDependencies {
    * once they have all been removed.
    */
   readonly setAlone: (isAlone: boolean) => void;
+  /** Writes the member's identity, which includes the peer URLs, to `member.json`. */
   readonly store: (identity: Identity) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Pick<Logger, "warn">;
 }
 
-const CHECK_MS = 1000;
+const PEER_CHECK_INTERVAL_MS = 1000;
 /**
  * The number of consecutive checks without another member after which this member counts as alone. The delay
  * lets the last removed member still connect and learn that it was removed.
@@ -30,14 +31,14 @@ const CHECK_MS = 1000;
 const CHECKS_UNTIL_ALONE = 3;
 
 /**
- * Keeps track of the other members' peer URLs in the applied member list. It passes the URLs to the running
- * broker, and stores them in `member.json` for the next start. So members that have all moved can find each
- * other by their applied state, even if that file is out of date.
+ * Keeps track of the other members' peer URLs, as the applied member list has them. It passes the URLs to the running broker, and stores them in `member.json` for the next start.
+ *
+ * Because the URLs come from the member list, members that have all moved find each other even if `member.json` is out of date.
  */
 export class PeerTracker implements Disposable {
   #storedIdentity: Identity;
   #isStoring = false;
-  #hasWarned = false;
+  #hasLoggedStoreFailure = false;
   #consecutiveChecksAlone = 0;
   readonly #timer: Timer;
 
@@ -47,7 +48,7 @@ export class PeerTracker implements Disposable {
     private readonly dependencies: PeerTrackerDependencies,
   ) {
     this.#storedIdentity = storedIdentity;
-    this.#timer = setAlignedInterval(dependencies.clock, CHECK_MS, () => this.#check());
+    this.#timer = setAlignedInterval(dependencies.clock, PEER_CHECK_INTERVAL_MS, () => this.#check());
     this.#check();
   }
 
@@ -85,11 +86,11 @@ export class PeerTracker implements Disposable {
     try {
       await this.dependencies.store(identity);
       this.#storedIdentity = identity;
-      this.#hasWarned = false;
+      this.#hasLoggedStoreFailure = false;
     } catch (error) {
-      if (!this.#hasWarned)
+      if (!this.#hasLoggedStoreFailure)
         this.dependencies.logger.warn("cannot store the peer URLs of the members", { error });
-      this.#hasWarned = true;
+      this.#hasLoggedStoreFailure = true;
     } finally {
       this.#isStoring = false;
     }

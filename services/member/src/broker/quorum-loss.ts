@@ -4,34 +4,32 @@ import type { Logger } from "@quorate/telemetry";
 import { leaderLostAfterMs, type NodeStatus } from "@quorate/wire";
 
 export interface QuorumLossDependencies {
+  /** The NATS proxy's lame-duck mode, which sends clients to other members. `check` returns the number of such clients. */
   readonly lameDuck: Pick<NatsProxy["lameDuck"], "check">;
   readonly status: () => Pick<NodeStatus, "leader" | "members" | "witness">;
   readonly clock: Clock;
   readonly logger: Pick<Logger, "warn">;
 }
 
-const CHECK_MS = 500;
+const LEADER_CHECK_INTERVAL_MS = 500;
 
-/**
- * Sends NATS clients to other members while this one has known no leader for longer than a failover takes.
- */
+/** Sends NATS clients to other members when this member has been without a leader for longer than a failover takes. */
 export function redirectClientsOnQuorumLoss(
   electionTimeoutMs: number,
   { lameDuck, status, clock, logger }: QuorumLossDependencies,
 ): Disposable {
-  // This counts checks instead of time, because the process may have been paused.
+  // The time without a leader is measured by counting checks, so that a pause of this process doesn't add to it.
   let leaderlessChecks = 0;
-  let hasLogged = false;
-  const timer = setAlignedInterval(clock, CHECK_MS, () => {
+  let hasLoggedRedirect = false;
+  const timer = setAlignedInterval(clock, LEADER_CHECK_INTERVAL_MS, () => {
     const { leader, members, witness } = status();
     leaderlessChecks = leader === undefined && members.length > 1 ? leaderlessChecks + 1 : 0;
-    hasLogged &&= leaderlessChecks > 0;
-    // Clients are redirected one election timeout before their streams would be ended for lack of a leader.
-    // Extra time for the witness to break a tie is allowed only while the witness can still be claimed.
+    hasLoggedRedirect &&= leaderlessChecks > 0;
+    // Redirect the clients one election timeout before the gateway would end their streams for lack of a leader. If the witness can still be claimed ("open"), wait longer, because it may yet break the tie.
     const graceMs = leaderLostAfterMs(electionTimeoutMs, witness === "open") - electionTimeoutMs;
-    const redirectedClientCount = lameDuck.check(leaderlessChecks * CHECK_MS > graceMs);
-    if (redirectedClientCount === 0 || hasLogged) return;
-    hasLogged = true;
+    const redirectedClientCount = lameDuck.check(leaderlessChecks * LEADER_CHECK_INTERVAL_MS > graceMs);
+    if (redirectedClientCount === 0 || hasLoggedRedirect) return;
+    hasLoggedRedirect = true;
     logger.warn("no leader is known: NATS clients that need one are sent to other members", {
       clients: redirectedClientCount,
     });

@@ -9,30 +9,27 @@ export interface RediallerDependencies {
   readonly members: () => readonly Pick<NodeMember, "id" | "peerUrls">[];
   /** Returns the hexadecimal ids of the members that don't answer. */
   readonly unreachableIds: () => readonly string[];
-  /**
-   * Checks whether the broker lacks a route to a member. That tells a disconnected member from a busy one, to
-   * which a route still exists.
-   */
-  readonly probe: (member: MemberId, settled: (isAbsent: boolean) => void) => void;
+  /** Checks whether the broker has a route to a member. `isAbsent` is true if it has none. This tells a disconnected member from a member that is only busy. */
+  readonly probe: (member: MemberId, done: (isAbsent: boolean) => void) => void;
   readonly redial: (peerUrls: readonly string[]) => void;
   readonly clock: Clock;
 }
 
-const CHECK_MS = 2000;
+const REDIAL_CHECK_INTERVAL_MS = 2000;
 /** The back-off between redials. The pauses grow, because the member may simply be down. */
-const REDIAL_BACK_OFF = { firstMs: CHECK_MS, maxMs: 16_000 };
+const REDIAL_BACK_OFF = { firstMs: REDIAL_CHECK_INTERVAL_MS, maxMs: 16_000 };
 
 /**
  * Makes the broker redial unreachable members whose peer URLs have host names. The broker may have given up
  * on such a host name: see `RouteList`.
  */
 export class Redialler implements Disposable {
-  /** The pause before each unreached member is dialled again. */
-  readonly #pauses = new Map<MemberId, { readonly backOff: BackOff; leftMs: number }>();
+  /** For each unreachable member: its back-off, and the time left until it is dialled again. */
+  readonly #redialDelays = new Map<MemberId, { readonly backOff: BackOff; leftMs: number }>();
   readonly #timer: Timer;
 
   constructor(private readonly dependencies: RediallerDependencies) {
-    this.#timer = setAlignedInterval(dependencies.clock, CHECK_MS, () => this.#check());
+    this.#timer = setAlignedInterval(dependencies.clock, REDIAL_CHECK_INTERVAL_MS, () => this.#check());
   }
 
   [Symbol.dispose](): void {
@@ -44,13 +41,13 @@ export class Redialler implements Disposable {
     const unreachedIds = unreachableIds();
     const allMembers = unreachedIds.length === 0 ? [] : members();
     const unresponsive = allMembers.filter(({ id }) => unreachedIds.includes(hexId(id)));
-    for (const id of this.#pauses.keys()) if (!unreachedIds.includes(hexId(id))) this.#pauses.delete(id);
+    for (const id of this.#redialDelays.keys()) if (!unreachedIds.includes(hexId(id))) this.#redialDelays.delete(id);
     for (const member of unresponsive) {
-      const pause = this.#pauses.get(member.id) ?? { backOff: new BackOff(REDIAL_BACK_OFF), leftMs: 0 };
-      this.#pauses.set(member.id, pause);
-      pause.leftMs -= CHECK_MS;
-      if (pause.leftMs > 0) continue;
-      pause.leftMs = pause.backOff.next();
+      const redialDelay = this.#redialDelays.get(member.id) ?? { backOff: new BackOff(REDIAL_BACK_OFF), leftMs: 0 };
+      this.#redialDelays.set(member.id, redialDelay);
+      redialDelay.leftMs -= REDIAL_CHECK_INTERVAL_MS;
+      if (redialDelay.leftMs > 0) continue;
+      redialDelay.leftMs = redialDelay.backOff.next();
       // A member that replaces a lost member has the same peer URL. Redialing that URL would break the
       // replacement's connection, so shared URLs are skipped.
       const isSharedWithOtherMember = (url: string): boolean =>

@@ -14,10 +14,7 @@ import type { CheckPlan } from "./check-plan";
 import { RESPONSE_TIMEOUT_MS } from "./finding";
 import { oldProgramAdvice } from "./versions";
 
-/**
- * The minimum `max_payload` that a broker must allow. The largest message is one fragment of a larger
- * message: 512 KiB, plus room for its headers.
- */
+/** The minimum `max_payload` that a broker must allow. Quorate splits large messages into fragments of 512 KiB, and each fragment needs room for its headers. */
 const PAYLOAD_BYTES_MIN = 576 * 1024;
 
 const BROKER_ROLE_BY_SERVICE: Readonly<Record<CheckPlan["service"], BrokerRole>> = {
@@ -49,21 +46,21 @@ export async function checkBrokerLogin({
   brokerLogin,
   cluster,
 }: CheckPlan): Promise<Finding> {
-  const subject = "login at the brokers";
+  const findingSubject = "login at the brokers";
   try {
-    const name = parseClusterName(cluster.name);
+    const clusterName = parseClusterName(cluster.name);
     const { login, ...access } = brokerAccess({ ...brokerLogin, natsUrl: brokers });
-    const user = brokerUserOptions(name, { roles: [BROKER_ROLE_BY_SERVICE[service]], user: login });
-    const probes =
-      BROKER_ROLE_BY_SERVICE[service] === "node" ? [new Subjects(name).bootstrap(0n)] : user.needs.probes;
+    const user = brokerUserOptions(clusterName, { roles: [BROKER_ROLE_BY_SERVICE[service]], user: login });
+    const testSubjects =
+      BROKER_ROLE_BY_SERVICE[service] === "node" ? [new Subjects(clusterName).bootstrap(0n)] : user.needs.probes;
     await using _transport = await connectWithRetry(
-      { ...access, ...user, needs: { ...user.needs, probes }, name: "quorate check" },
+      { ...access, ...user, needs: { ...user.needs, probes: testSubjects }, name: "quorate check" },
       { waitMs: 0, logger: { warn: () => undefined } },
       { clock: systemClock },
     );
-    return ok(subject, login === undefined ? "without a secret" : `as ${login}`);
+    return ok(findingSubject, login === undefined ? "without a secret" : `as ${login}`);
   } catch (error) {
-    return failure(subject, {
+    return failure(findingSubject, {
       text: messageOf(error),
       remedy: "Correct the --broker-* flags, or the brokers' configuration.",
     });
@@ -71,7 +68,7 @@ export async function checkBrokerLogin({
 }
 
 async function checkBroker(url: string, tls: BrokerTlsSettings | undefined): Promise<Finding> {
-  const subject = `broker ${hideCredentials(url)}`;
+  const findingSubject = `broker ${hideCredentials(url)}`;
   try {
     const {
       version,
@@ -81,28 +78,28 @@ async function checkBroker(url: string, tls: BrokerTlsSettings | undefined): Pro
       others: otherBrokers,
     } = await fetchBrokerInfo(url, RESPONSE_TIMEOUT_MS, tls);
     if (payloadBytesMax < PAYLOAD_BYTES_MIN)
-      return failure(subject, {
+      return failure(findingSubject, {
         text: `it accepts messages of up to ${payloadBytesMax} bytes, and ${PAYLOAD_BYTES_MIN} are needed`,
         remedy: "Set max_payload in its configuration to at least 1MB.",
       });
     if (isLameDuck)
-      return warning(subject, {
+      return warning(findingSubject, {
         text: "it is about to stop (lame-duck mode)",
         remedy: "Wait until it runs again.",
       });
     const advice = oldProgramAdvice("nats-server", version);
-    if (advice !== undefined) return warning(subject, advice);
+    if (advice !== undefined) return warning(findingSubject, advice);
     const clusterText =
       cluster === undefined ? "by itself" : `in the cluster ${cluster}, ${otherBrokers.length} known`;
-    return ok(subject, `nats-server ${version}, ${clusterText}`);
+    return ok(findingSubject, `nats-server ${version}, ${clusterText}`);
   } catch (error) {
     const cause = error instanceof BrokerUnreachableError ? error.cause : error;
     if (cause instanceof BrokerClosedError)
-      return failure(subject, {
+      return failure(findingSubject, {
         text: cause.message,
         remedy: "Raise max_connections in its configuration, or close other connections.",
       });
-    return failure(subject, {
+    return failure(findingSubject, {
       text: `no answer within ${RESPONSE_TIMEOUT_MS / 1000} s (${messageOf(cause)})`,
       remedy: "Start it first, or correct --nats-url.",
     });

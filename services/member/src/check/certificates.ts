@@ -14,23 +14,23 @@ const DAY_MS = 86_400_000;
  *
  * @param nowMs Milliseconds since 1970.
  */
-export async function checkCertificate(planned: PlannedCertificate, nowMs: number): Promise<Finding[]> {
-  const { files, hosts } = planned;
+export async function checkCertificate(plannedCertificate: PlannedCertificate, nowMs: number): Promise<Finding[]> {
+  const { files, hosts } = plannedCertificate;
   const { cert: flag = "--cert-file", key: keyFlag = "--key-file" } = files.flags ?? {};
   try {
     const { cert, ca = [] } = readTlsFiles(files);
     if (cert === undefined) return [];
-    const [leaf, ...authorities] = parseCertificates(Buffer.from([cert, ...ca].join("")));
-    const validityProblem = validityFinding(flag, leaf!, nowMs);
+    const [leafCertificate, ...caCertificates] = parseCertificates(Buffer.from([cert, ...ca].join("")));
+    const validityProblem = validityFinding(flag, leafCertificate!, nowMs);
     const problems = [
       validityProblem,
       // An expired CA certificate is only a warning, because a CA bundle may keep a CA that no longer signs
       // anything. The trial handshake below shows whether this CA is needed.
-      ...authorities
+      ...caCertificates
         .map((authority) => validityFinding(flag, authority, nowMs))
         .map((finding) => finding && { ...finding, state: "warning" as const }),
-      ...hosts.map((host) => hostFinding(flag, leaf!, host)),
-      validityProblem?.state === "error" ? undefined : await handshakeFinding(flag, planned),
+      ...hosts.map((host) => hostFinding(flag, leafCertificate!, host)),
+      validityProblem?.state === "error" ? undefined : await handshakeFinding(flag, plannedCertificate),
       isKeyReadableByOthers(files.key!)
         ? warning(keyFlag, {
             text: `${files.key} can be read by other users of this machine`,
@@ -39,7 +39,7 @@ export async function checkCertificate(planned: PlannedCertificate, nowMs: numbe
         : undefined,
     ].filter((finding) => finding !== undefined);
     if (problems.length > 0) return problems;
-    const expiryDate = leaf!.validToDate.toISOString().slice(0, 10);
+    const expiryDate = leafCertificate!.validToDate.toISOString().slice(0, 10);
     return [ok(flag, `${files.cert} is valid until ${expiryDate}, and has its key`)];
   } catch (error) {
     if (!(error instanceof TlsFilesError)) throw error;
@@ -117,7 +117,7 @@ async function handshakeFinding(
   });
 }
 
-function isKeyReadableByOthers(key: string): boolean {
+function isKeyReadableByOthers(keyPath: string): boolean {
   // eslint-disable-next-line quorate/no-blocking-calls -- runs only in a command
-  return (statSync(key).mode & 0o044) !== 0;
+  return (statSync(keyPath).mode & 0o044) !== 0;
 }

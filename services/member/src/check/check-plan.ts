@@ -50,9 +50,10 @@ export interface PlannedCertificate {
   readonly allowedNames?: AllowedNames;
 }
 
-/** The parts of a process's options that can be checked before it starts. */
+/** What a check before the start needs to know about a process: the addresses, files and brokers that its options name. */
 export interface CheckPlan {
   readonly service: "member" | "raft-node" | "kv-gateway" | "watch-fanout";
+  /** The data directory. `undefined` for a service that stores nothing. */
   readonly data: PlannedData | undefined;
   readonly listenAddresses: readonly PlannedAddress[];
   readonly certificates: readonly PlannedCertificate[];
@@ -80,6 +81,7 @@ export interface CheckPlan {
   readonly cluster: { readonly name: string; readonly natsUrl: readonly string[] };
 }
 
+/** The data directory that a process will use. */
 export interface PlannedData {
   readonly dir: string;
   /** The raft-node's directory: `dir`, or one inside it. */
@@ -87,7 +89,7 @@ export interface PlannedData {
   readonly quotaBytes: number;
   /** The member's name and its cluster's name. Only set for `quorate member`. */
   readonly member: { readonly name: string; readonly cluster: string } | undefined;
-  /** The `--data-dir` and related flags. `dir` may be a subdirectory of it. Only set for `quorate member`. */
+  /** The `--data-dir` flag and related flags. `dir` is that directory or a subdirectory of it. Only set for `quorate member`. */
   readonly directoryOptions?: MemberDirectoryOptions;
 }
 
@@ -96,7 +98,7 @@ export function memberCheckPlan(options: MemberOptions): CheckPlan {
   const settings = memberSettingsOf(options);
   const startsBroker = natsUrl === undefined;
   const natsUrls = applicationUrls(options);
-  const advertised = options.advertiseClientUrls ?? listenClientUrls;
+  const advertisedClientUrls = options.advertiseClientUrls ?? listenClientUrls;
   return {
     service: "member",
     data: {
@@ -115,7 +117,7 @@ export function memberCheckPlan(options: MemberOptions): CheckPlan {
       ...(startsBroker ? toPlannedAddresses("--listen-nats-url", natsUrls) : []),
     ],
     certificates: [
-      ...clientFacingCertificates(options, advertised, [
+      ...clientFacingCertificates(options, advertisedClientUrls, [
         listenClientUrls,
         options.listenClientHttpUrls,
         options.listenPageUrls,
@@ -180,7 +182,7 @@ export function gatewayCheckPlan(options: GatewayProcessOptions): CheckPlan {
   };
 }
 
-/** Returns the plan of a service that serves only health and metrics pages, and stores nothing. */
+/** Returns what to check before the start of a service that stores nothing, and serves only health and metrics endpoints. */
 export function serviceCheckPlan(
   service: CheckPlan["service"],
   options: TlsSettings &

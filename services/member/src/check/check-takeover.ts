@@ -15,12 +15,9 @@ import { directoryToTakeOver, FREE_BYTES_MIN, isEtcdRunning, readRunningEtcd } f
 import { INCOMPLETE_REASON, checkPreparedData, type PreparedVerdict } from "../takeover/prepared-record";
 
 /**
- * The fixed part of the downtime when Quorate takes over from etcd: stopping etcd, starting Quorate, choosing
- * whose log to continue, and electing a leader.
+ * The fixed part of the downtime when Quorate takes over from etcd. It covers stopping etcd, starting Quorate, choosing whose log to continue, and electing a leader.
  *
- * This constant and the next two estimate the downtime. Without `quorate takeover prepare`, the estimate is
- * 1.2 to 2 times the measured time for restoring an etcd snapshot (tests/performance/RESULTS.md). That leaves
- * a margin for slower machines.
+ * The whole downtime is estimated from this constant and the two conversion rates below. For data that `quorate takeover prepare` has not converted in advance, the estimate is 1.2 to 2 times the measured time for restoring an etcd snapshot (tests/performance/RESULTS.md). That leaves a margin for slower machines.
  */
 const FIXED_DOWNTIME_SECONDS = 4;
 const CONVERTED_BYTES_PER_SECOND = 60 * 1024 * 1024;
@@ -30,6 +27,7 @@ const CONVERTED_ROWS_PER_SECOND = 50_000;
  * extra space.
  */
 const DISK_SPACE_FACTOR = 1.5;
+/** The number of places in etcd's history at which rows are sampled, to estimate the average row size. */
 const SAMPLE_COUNT = 16;
 const ROWS_PER_SAMPLE = 64;
 /** What bbolt needs for a row besides its value. */
@@ -37,6 +35,7 @@ const ROW_OVERHEAD_BYTES = 40;
 const PREPARE_REMEDY =
   "Run `quorate takeover prepare` on every member, shortly before the switch or with --follow.";
 
+/** The size of etcd's data, and the time for converting them to Quorate's format. */
 interface ConversionCost {
   readonly bytes: number;
   readonly seconds: number;
@@ -48,16 +47,14 @@ interface ConversionCost {
  */
 export async function checkTakeover(options: MemberOptions): Promise<Finding[]> {
   const plan = memberCheckPlan(options);
-  const { findings, isRunning } = await checkDirectory(options);
+  const { findings, isRunning: isEtcdUp } = await checkDirectory(options);
   const certificateFindings = [
     ...(await checkCertificates(plan)),
     ...(plan.peers === undefined ? [] : checkPeerFiles(plan.peers)),
   ];
-  // A running etcd occupies all listen addresses except the broker's, so only the broker's address must be
-  // free then. Even that is checked only if `--listen-nats-url` sets it, because otherwise the member chooses
-  // a free port.
+  // Decide which addresses must be free now. A running etcd occupies all listen addresses except the broker's, so those are checked only if etcd is stopped. The broker's address is checked only if `--listen-nats-url` sets it, because otherwise the member chooses a free port.
   const addressesToCheck = plan.listenAddresses.filter(({ flag, url }) =>
-    flag === "--listen-nats-url" ? url === options.givenNatsUrl : !isRunning,
+    flag === "--listen-nats-url" ? url === options.givenNatsUrl : !isEtcdUp,
   );
   const machineFindings = [...checkPrograms(plan), ...(await checkAddresses(addressesToCheck, undefined))];
   return withoutDuplicates([
@@ -87,7 +84,7 @@ function etcdDataFindings(
   { directory, isRunning }: { readonly directory: string; readonly isRunning: boolean },
 ): Finding[] {
   const preparedDataVerdict = checkPreparedData(directory, etcd);
-  const copiedRevision =
+  const preparedRevision =
     preparedDataVerdict.kind === "usable" ? preparedDataVerdict.record.progress.revision : 0;
   const {
     revision,
@@ -96,7 +93,7 @@ function etcdDataFindings(
   } = etcd.withStore((store) => {
     const total = estimateCost(store);
     const remainingFraction =
-      copiedRevision >= store.revision ? 0 : 1 - store.history.fractionBefore(copiedRevision + 1);
+      preparedRevision >= store.revision ? 0 : 1 - store.history.fractionBefore(preparedRevision + 1);
     return {
       revision: store.revision,
       all: total,
@@ -107,14 +104,14 @@ function etcdDataFindings(
   const summary = `${length} member${length === 1 ? "" : "s"}, revision ${revision}, ${formatMebibytes(totalCost.bytes)}`;
   const unpreparedDowntimeText = `about ${Math.round(FIXED_DOWNTIME_SECONDS + totalCost.seconds)} s without a preparation`;
   const preparedDowntimeText =
-    copiedRevision > 0
+    preparedRevision > 0
       ? `, ${Math.round(FIXED_DOWNTIME_SECONDS + remainingCost.seconds)} s with what is prepared now`
       : "";
   return [
     ok("data of etcd", `${String(etcd)}, ${isRunning ? "running" : "stopped"}: ${summary}`),
-    ...takeoverRefusals(etcd).map((why) => {
-      const [, text = why, remedy = ""] =
-        /^(.*?)\.(?: Nothing was changed\.)?(?: ([A-Z].*))?$/s.exec(why) ?? [];
+    ...takeoverRefusals(etcd).map((refusalText) => {
+      const [, text = refusalText, remedy = ""] =
+        /^(.*?)\.(?: Nothing was changed\.)?(?: ([A-Z].*))?$/s.exec(refusalText) ?? [];
       return failure("refused", {
         text,
         remedy: remedy.replace("Start etcd again", "Run etcd") || "Use a later Quorate.",
@@ -176,8 +173,8 @@ function describePreparedData(verdict: PreparedVerdict, revision: number): Findi
   const subject = "prepared data";
   if (verdict.kind === "none") return warning(subject, { text: "there are none", remedy: PREPARE_REMEDY });
   if (verdict.kind === "usable") {
-    const copiedRevision = verdict.record.progress.revision;
-    return ok(subject, `up to revision ${copiedRevision}; ${revision - copiedRevision} revisions are newer`);
+    const preparedRevision = verdict.record.progress.revision;
+    return ok(subject, `up to revision ${preparedRevision}; ${revision - preparedRevision} revisions are newer`);
   }
   const why = verdict.kind === "unusable" ? verdict.why : INCOMPLETE_REASON;
   return warning(subject, { text: `a member would convert anew, because ${why}`, remedy: PREPARE_REMEDY });

@@ -5,7 +5,7 @@ import { RESPONSE_TIMEOUT_MS } from "./finding";
  * The largest clock difference that is not reported. Smaller differences can't be measured well, because HTTP
  * dates have a resolution of one second.
  */
-const OFFSET_MS_MAX = 2000;
+const CLOCK_OFFSET_MS_MAX = 2000;
 
 /**
  * Compares this machine's clock with the dates in the responses of other members' gateways. A wrong clock
@@ -27,10 +27,10 @@ async function checkClock(url: string): Promise<Finding> {
     if (Number.isNaN(date))
       return failure(subject, { text: "its answer has no date", remedy: "Check that this is a gateway." });
     // The date is rounded down to a second, so on average the real time is half a second later.
-    const offset = date + 500 - (sentAt + receivedAt) / 2;
-    if (Math.abs(offset) <= OFFSET_MS_MAX) return ok(subject, "within two seconds of this one");
+    const clockOffsetMs = date + 500 - (sentAt + receivedAt) / 2;
+    if (Math.abs(clockOffsetMs) <= CLOCK_OFFSET_MS_MAX) return ok(subject, "within two seconds of this one");
     return warning(subject, {
-      text: `it is ${(Math.abs(offset) / 1000).toFixed(0)} s ${offset > 0 ? "ahead of" : "behind"} this one, which can make certificates invalid and logs misleading`,
+      text: `it is ${(Math.abs(clockOffsetMs) / 1000).toFixed(0)} s ${clockOffsetMs > 0 ? "ahead of" : "behind"} this one, which can make certificates invalid and logs misleading`,
       remedy: "Synchronise both clocks with a time server (NTP).",
     });
   } catch {

@@ -22,7 +22,7 @@ import {
 } from "../takeover/classify-data-directory";
 import type { PlannedData } from "./check-plan";
 
-const SUBJECT = "data directory";
+const FINDING_SUBJECT = "data directory";
 
 /** Checks the directory's permissions, contents, file system and free space. */
 export function checkDataDirectory(data: PlannedData): Finding[] {
@@ -32,15 +32,15 @@ export function checkDataDirectory(data: PlannedData): Finding[] {
   const writeFailures = checkWritable(dir);
   if (writeFailures.length > 0) return writeFailures;
   if (!statSync(path).isDirectory())
-    return [failure(SUBJECT, { text: `${path} is not a directory`, remedy: "Use another --data-dir." })];
-  const advice = fileSystemAdvice(kind);
+    return [failure(FINDING_SUBJECT, { text: `${path} is not a directory`, remedy: "Use another --data-dir." })];
+  const fileSystemWarning = fileSystemAdvice(kind);
   const spaceAdvice = freeSpaceAdvice(fileSystem, quotaBytes, usedBytes(dir));
   return [
     ...((data.directoryOptions && directoryChangeFindings(data.directoryOptions)) ?? contentFindings(data)),
     ...permissionFindings(dir),
-    advice === undefined
+    fileSystemWarning === undefined
       ? ok("file system", kind)
-      : warning("file system", { ...advice, text: `${dir} (${kind}) ${advice.text}` }),
+      : warning("file system", { ...fileSystemWarning, text: `${dir} (${kind}) ${fileSystemWarning.text}` }),
     spaceAdvice === undefined
       ? ok("free space", `${formatMebibytes(freeBytes)}, above the quota`)
       : warning("free space", spaceAdvice),
@@ -57,7 +57,7 @@ export function checkWritable(dir: string): Finding[] {
       ? "Mount the disk for writing"
       : "Give the directory to the user that runs this process";
     return [
-      failure(SUBJECT, {
+      failure(FINDING_SUBJECT, {
         text: `${dir} can't be written (${path === dir ? "" : `${path}: `}${describeFileError(error)})`,
         remedy: `${remedy}, or use another one.`,
       }),
@@ -66,23 +66,20 @@ export function checkWritable(dir: string): Finding[] {
   return [];
 }
 
-/**
- * Reports whether the data directory's `member/` was replaced or removed. Returns `undefined` if the next
- * start will continue with the same data as the last start.
- */
+/** Reports a finding if the `member/` subdirectory of the data directory was replaced or removed since the last start. Returns `undefined` if the next start will continue with the same data. */
 function directoryChangeFindings(options: MemberDirectoryOptions): Finding[] | undefined {
   const remedy = "See docs/troubleshooting/members.md.";
   try {
     const verdict = classifyDataDirectory(options);
     if (verdict.kind === "refused")
       return [
-        failure(SUBJECT, { text: describeDirectoryProblem(options.directory, verdict.problem), remedy }),
+        failure(FINDING_SUBJECT, { text: describeDirectoryProblem(options.directory, verdict.problem), remedy }),
       ];
     if (verdict.kind !== "outdated") return undefined;
     const text = `in ${options.directory}, ${DIRECTORY_CHANGE_TEXTS[verdict.change]}, so the next start leaves the former data behind`;
-    return [warning(SUBJECT, { text, remedy: "If that is not meant, put the former member/ back." })];
+    return [warning(FINDING_SUBJECT, { text, remedy: "If that is not meant, put the former member/ back." })];
   } catch (error) {
-    return [failure(SUBJECT, { text: messageOf(error), remedy })];
+    return [failure(FINDING_SUBJECT, { text: messageOf(error), remedy })];
   }
 }
 
@@ -90,43 +87,40 @@ function contentFindings({ dir, nodeDir, member }: PlannedData): Finding[] {
   const corruptionRecord = readFence(nodeDir);
   if (corruptionRecord !== undefined)
     return [
-      failure(SUBJECT, {
+      failure(FINDING_SUBJECT, {
         text: explainFence(nodeDir, corruptionRecord),
         remedy: `Run quorate member recover --data-dir ${nodeDir}.`,
       }),
     ];
-  if (!existsSync(dir)) return [ok(SUBJECT, `${dir} will be made`)];
+  if (!existsSync(dir)) return [ok(FINDING_SUBJECT, `${dir} will be made`)];
   try {
-    if (member === undefined) return [ok(SUBJECT, `${dir} can be written${describeLogEnd(nodeDir)}`)];
+    if (member === undefined) return [ok(FINDING_SUBJECT, `${dir} can be written${describeLogEnd(nodeDir)}`)];
     const storedMember = readMember(dir);
-    if (storedMember === undefined) return [ok(SUBJECT, `${dir} belongs to no member yet`)];
+    if (storedMember === undefined) return [ok(FINDING_SUBJECT, `${dir} belongs to no member yet`)];
     const { name, cluster, hasRun } = storedMember;
     if (name !== member.name)
       return [
-        failure(SUBJECT, {
+        failure(FINDING_SUBJECT, {
           text: `${dir} belongs to the member ${name}, and --name is ${member.name}`,
           remedy: "Correct the name, or use another --data-dir.",
         }),
       ];
     const ownershipFinding = ok(
-      SUBJECT,
+      FINDING_SUBJECT,
       `${dir} is that of ${name}${hasRun ? `, which has run${describeLogEnd(nodeDir)}` : ""}`,
     );
     if (cluster === member.cluster) return [ownershipFinding];
     const text = `${dir} belongs to a member of the cluster ${cluster}, so --initial-cluster-token ${member.cluster} has no effect`;
     return [
-      warning(SUBJECT, { text, remedy: "Correct the token, or use another --data-dir." }),
+      warning(FINDING_SUBJECT, { text, remedy: "Correct the token, or use another --data-dir." }),
       ownershipFinding,
     ];
   } catch (error) {
-    return [failure(SUBJECT, { text: messageOf(error), remedy: "See docs/troubleshooting/members.md." })];
+    return [failure(FINDING_SUBJECT, { text: messageOf(error), remedy: "See docs/troubleshooting/members.md." })];
   }
 }
 
-/**
- * Returns a clause that says where the Raft log ends. An operator with several old data directories needs
- * this to pick the best one: the one with the highest term, and then the highest index.
- */
+/** Returns text for a finding that says where the Raft log ends. An operator with several old data directories needs this to pick the most up-to-date one: the one with the highest term, and then the highest index. */
 function describeLogEnd(nodeDir: string): string {
   const end = readAnchor(nodeDir)?.last;
   return end === undefined ? "" : `: its log ends with entry ${end.index} of term ${end.term}`;
@@ -135,7 +129,7 @@ function describeLogEnd(nodeDir: string): string {
 function permissionFindings(dir: string): Finding[] {
   if (!existsSync(dir) || (statSync(dir).mode & 0o077) === 0) return [];
   return [
-    warning(SUBJECT, {
+    warning(FINDING_SUBJECT, {
       text: `other users of this machine can read ${dir}, and so every key`,
       remedy: `chmod 700 ${dir}`,
     }),

@@ -18,8 +18,8 @@ export function findListeningProcess(port: number): ListeningProcess | undefined
       ["/proc/net/tcp", "/proc/net/tcp6"].flatMap((table) => listeningSocketInodes(table, port)),
     );
     if (sockets.size === 0) return undefined;
-    for (const name of readdirSync("/proc").filter((entry) => /^\d+$/.test(entry)))
-      if (hasAnySocket(name, sockets)) return { pid: Number(name), command: readCommandLine(name) };
+    for (const pid of readdirSync("/proc").filter((entry) => /^\d+$/.test(entry)))
+      if (hasAnySocket(pid, sockets)) return { pid: Number(pid), command: readCommandLine(pid) };
   } catch {
     // no /proc
   }
@@ -37,7 +37,7 @@ function listeningSocketInodes(tablePath: string, port: number): string[] {
     .split("\n")
     .slice(1)
     .map((line) => line.trim().split(/\s+/))
-    .filter(([, local = "", , state]) => local.endsWith(portSuffix) && state === TCP_STATE_LISTEN)
+    .filter(([, localAddress = "", , state]) => localAddress.endsWith(portSuffix) && state === TCP_STATE_LISTEN)
     .map((columns) => `socket:[${columns[9]}]`);
 }
 

@@ -11,7 +11,7 @@ export interface PlannedPeers {
   readonly options: PeerOptions;
 }
 
-const SUBJECT = "other members";
+const FINDING_SUBJECT = "other members";
 /** Error codes that mean that the member isn't running, or can't be reached. */
 const UNREACHABLE_CODES = new Set([
   "ECONNREFUSED",
@@ -38,19 +38,19 @@ export async function checkPeers({ urls, options }: PlannedPeers): Promise<Findi
   if (urls.length > 0 && problems.every(isUnreachable))
     return [
       ok(
-        SUBJECT,
+        FINDING_SUBJECT,
         "none answers yet; an initial member waits for all others, a member with data for a majority",
       ),
     ];
   return urls.map((url, index) => {
     const problem = problems[index];
-    if (problem === undefined) return ok(SUBJECT, `${url} answers`);
+    if (problem === undefined) return ok(FINDING_SUBJECT, `${url} answers`);
     if (isUnreachable(problem))
-      return warning(SUBJECT, {
+      return warning(FINDING_SUBJECT, {
         text: `${url}: no answer (${messageOf(problem)}), while others answer`,
         remedy: "Check that this member runs, and that no firewall blocks the connection.",
       });
-    return warning(SUBJECT, {
+    return warning(FINDING_SUBJECT, {
       text: `${url}: it answers, but can't be used (${messageOf(problem)})`,
       remedy: "Compare the peer URLs, certificates and CAs of both members.",
     });

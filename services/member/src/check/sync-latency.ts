@@ -5,7 +5,7 @@ import { messageOf } from "@quorate/base";
 import { failure, inspectFileSystem, ok, warning, type Finding } from "@quorate/options";
 
 /** Size of each write. etcd's documentation on hardware measures disks with fio and the same size. */
-const BLOCK_BYTES = 2300;
+const WRITE_BYTES = 2300;
 const SYNCS_MAX = 500;
 /**
  * The highest acceptable p99 sync latency, as in etcd's documentation. A slower disk delays heartbeats and
@@ -44,7 +44,7 @@ export function checkSyncLatency(dataDir: string, durationMs: number): Finding {
 function measureSyncTimes(path: string, durationMs: number): number[] {
   const file = openSync(path, "wx", 0o600);
   try {
-    const block = Buffer.alloc(BLOCK_BYTES, 0x51);
+    const block = Buffer.alloc(WRITE_BYTES, 0x51);
     const times: number[] = [];
     const deadline = performance.now() + durationMs;
     do {
@@ -59,6 +59,6 @@ function measureSyncTimes(path: string, durationMs: number): number[] {
   }
 }
 
-function quantile(sorted: readonly number[], fraction: number): number {
-  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * fraction))]!;
+function quantile(sortedValues: readonly number[], fraction: number): number {
+  return sortedValues[Math.min(sortedValues.length - 1, Math.floor(sortedValues.length * fraction))]!;
 }

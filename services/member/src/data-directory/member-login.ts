@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import { resolveMemberDirectory, readMember } from "@quorate/member-directory";
 import { brokerCredentialsPath } from "./broker-files";
 
-/** The values of the flags with which a command can connect to the cluster of a member on this machine. */
+/** How a command connects to the cluster through a member on this machine. The fields are the values for the command's flags. */
 export interface MemberLogin {
   readonly natsUrl: string;
   readonly cluster: string;
@@ -50,11 +50,10 @@ export function defaultDirectories(): string[] {
 }
 
 /**
- * Finds the broker and a user's secret in the data directory of a `quorate member`.
+ * Finds the broker's address and a NATS user's secret in the data directory of a `quorate member`.
  *
- * @param address "inner": that of the broker itself, which needs no certificate.
- * @returns `undefined` if no member with a broker of its own has run there, or if this user may not read the
- *   files.
+ * @param address "public" selects the NATS proxy's address, if there is one. "inner" selects the address of the broker itself, which needs no certificate.
+ * @returns `undefined` if no member with an embedded broker has run there, or if the current OS user may not read the files.
  */
 export function memberLogin(
   directory: string,

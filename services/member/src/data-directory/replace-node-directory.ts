@@ -5,11 +5,7 @@ import { BOOTSTRAP_FILE, nextFormerName, RECORD_FILE, moveInto } from "@quorate/
 import { listDataDirectory } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
 
-/**
- * Replaces `member/` with the data that an initial member has restored from `--initial-backup` into the
- * directory `stagedDirectory`. If the process is killed before the final rename, the member looks as if it
- * had lost its disk.
- */
+/** Replaces the raft-node's directory (`member/`) with `stagedDirectory`, into which an initial member has restored `--initial-backup`. If the process is killed before the final rename, the member looks as if it had lost its disk. */
 export async function replaceNodeDirectory(
   nodeDir: string,
   stagedDirectory: string,
@@ -19,9 +15,9 @@ export async function replaceNodeDirectory(
   if (listDataDirectory(nodeDir).every((file) => [RECORD_FILE, BOOTSTRAP_FILE].includes(file)))
     await rm(nodeDir, { recursive: true });
   else {
-    const path = join(dataDir, nextFormerName(dataDir));
-    moveInto(path, dataDir, ["member"]);
-    logger.warn("the other files in member/ are quarantined", { path });
+    const quarantinePath = join(dataDir, nextFormerName(dataDir));
+    moveInto(quarantinePath, dataDir, ["member"]);
+    logger.warn("the other files in member/ are quarantined", { path: quarantinePath });
   }
   await rename(stagedDirectory, nodeDir);
   syncDirectory(dataDir);

@@ -5,10 +5,14 @@ import type { Ancestor } from "@quorate/lineage";
 import { reusesClusterName } from "@quorate/member-directory";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 
+/** Matches a NATS cluster name of Quorate: the cluster's name, optionally followed by `~` and the cluster id. */
 const BROKER_CLUSTER_PATTERN = /^([A-Za-z0-9_-]{1,64})(?:~[0-9a-f]{1,16})?$/;
+/** Matches a split-brain report that is encoded as a NATS cluster name: see `encodeSideReport`. */
 const SIDE_REPORT_PATTERN = /^claim~([a-z]+)~([0-9a-f]{1,16})~([0-9a-f]{1,16})~(\d{1,16})$/;
+/** Matches the part of a server name that lists the clusters which recoveries have replaced: see `formatAncestorsTag`. */
 const ANCESTORS_TAG = /\.after-([0-9a-f]{1,16}(?:_[0-9a-f]{1,16})*)\.(?:forks1-([\d_-]+)\.)?/;
-const LAST_ETCD_TAG = /^.*\.etcd-([0-9a-f]{1,16})\./;
+/** Matches the etcd cluster id that a server name contains during a takeover from etcd. */
+const ETCD_CLUSTER_ID_TAG = /^.*\.etcd-([0-9a-f]{1,16})\./;
 /** Matches the tags that follow the member's name in its broker's server name. */
 const SERVER_NAME_TAGS = new RegExp(
   `(?:${ANCESTORS_TAG.source})?(?:\\.etcd-[0-9a-f]+\\.)?${PRIVATE_BROKER_SUFFIX}$`,
@@ -22,10 +26,7 @@ export function brokerClusterOf(cluster: string, clusterId: bigint): string {
   return reusesClusterName(clusterId) ? `${cluster}~${hexId(clusterId)}` : cluster;
 }
 
-/**
- * Returns the NATS cluster name with which a cloned cluster (started from copied disks) dials the original
- * cluster, to announce that the clone exists.
- */
+/** Returns the NATS cluster name by which a clone announces itself. A clone is a cluster that was started from copied disks. It dials the original cluster with this name, so that the original learns of it. */
 export function cloneNameOf(brokerCluster: string): string {
   return `${brokerCluster}~copy`;
 }
@@ -62,10 +63,7 @@ export function parseBrokerName(brokerCluster: string): BrokerName | undefined {
   return cluster === undefined ? undefined : { cluster, brokerCluster };
 }
 
-/**
- * What a member encodes in its broker's server name. That name is all that a broker reveals to a peer that it
- * rejects.
- */
+/** The facts that a member encodes in its broker's server name. A broker reveals only that name to a peer that it rejects, so the name is the only way to tell such a peer anything. */
 export interface ServerNameFields {
   readonly member: string;
   /** The earlier clusters that the member's cluster has replaced in recoveries. */
@@ -84,7 +82,7 @@ export function formatServerName({ member, ancestors, etcdClusterId }: ServerNam
 
 /** The reverse of {@link formatServerName}, for the name as a broker reports it. */
 export function parseServerName(serverName: string): ServerNameFields {
-  const etcdId = LAST_ETCD_TAG.exec(serverName)?.[1];
+  const etcdId = ETCD_CLUSTER_ID_TAG.exec(serverName)?.[1];
   return {
     member: unescape(serverName.replace(SERVER_NAME_TAGS, "")),
     ancestors: parseAncestorsTag(serverName),
@@ -93,13 +91,17 @@ export function parseServerName(serverName: string): ServerNameFields {
 }
 
 /**
- * Encodes the ancestors (the clusters that recoveries have replaced) for the server name, as
- * `.after-IDS.forks1-DETAILS.`. The 1 is the version of the format.
+ * Encodes the ancestors (the clusters that recoveries have replaced) for the server name, as `.after-IDS.forks1-DETAILS.`. The 1 is the version of the format.
  *
- * The details of each ancestor are numbers joined by `-`: its nonce (`mark`), and the term, index and
- * revision at which the recovery branched off, with 0 for unknown. If the time of the recovery is known, four
- * more follow: that time, 1 for a failover, 1 for a recovery that continued the log, and the new cluster's
- * first revision.
+ * The details of each ancestor are numbers joined by `-`, with 0 for unknown:
+ * - The ancestor's nonce (`mark`).
+ * - The term, index and revision at which the recovery branched off.
+ *
+ * If the time of the recovery is known, four more numbers follow:
+ * - That time.
+ * - 1 if it was a failover.
+ * - 1 if the recovery continued the log.
+ * - The new cluster's first revision.
  */
 function formatAncestorsTag(ancestors: readonly Ancestor[]): string {
   if (ancestors.length === 0) return "";
@@ -118,15 +120,15 @@ function formatAncestorsTag(ancestors: readonly Ancestor[]): string {
 function parseAncestorsTag(serverName: string): Ancestor[] {
   const [, ids, details = ""] = ANCESTORS_TAG.exec(serverName) ?? [];
   return (ids?.split("_") ?? []).map((id, position) => {
-    const [mark = 0, term = 0, index = 0, revision = 0, replacedAt, failover, inPlace, nextRevision = 0] =
+    const [mark = 0, term = 0, index = 0, revision = 0, replacedAt, failoverFlag, inPlaceFlag, nextRevision = 0] =
       details.split("_")[position]?.split("-").map(Number) ?? [];
     return {
       clusterId: parseHexId(id),
       mark: mark || undefined,
       fork: term > 0 ? { term, index, revision } : undefined,
       replacedAt,
-      ...(failover === 1 && { isFailover: true }),
-      ...(inPlace === 1 && { isInPlace: true }),
+      ...(failoverFlag === 1 && { isFailover: true }),
+      ...(inPlaceFlag === 1 && { isInPlace: true }),
       ...(nextRevision > 0 && { nextRevision }),
     };
   });

@@ -13,7 +13,7 @@ import {
   type NodeStatus,
 } from "@quorate/wire";
 
-const TIMEOUT_MS = 1500;
+const REQUEST_TIMEOUT_MS = 1500;
 
 /** Asks a cluster for its members, on behalf of a process that is not a member yet. */
 export class MemberListClient {
@@ -33,7 +33,7 @@ export class MemberListClient {
   async confirmedMembers(): Promise<MemberList | undefined> {
     const { cluster, transport } = this;
     if ((await this.#request(this.#subjects.api("cluster", "memberlist"))) === undefined) return undefined;
-    const client = new QuorateClient({ cluster, timeoutMs: TIMEOUT_MS }, { transport });
+    const client = new QuorateClient({ cluster, timeoutMs: REQUEST_TIMEOUT_MS }, { transport });
     try {
       const members = (await client.members()).map((member) => ({
         ...member,
@@ -65,6 +65,6 @@ export class MemberListClient {
   }
 
   #request(subject: string, request: Uint8Array = EMPTY_BYTES): Promise<Uint8Array | undefined> {
-    return requestOnce(this.transport, subject, request, TIMEOUT_MS);
+    return requestOnce(this.transport, subject, request, REQUEST_TIMEOUT_MS);
   }
 }

@@ -86,13 +86,11 @@ export interface MemberHostDependencies {
   readonly revoked: () => void;
 }
 
-/**
- * Does the disk and network I/O for the lifecycle decisions of `quorate member`. It extends the raft-node's
- * version with what only a member has: an embedded broker, and a data directory in etcd's layout.
- */
+/** Does the disk and network I/O that `quorate member` needs while it decides how to start. It extends `NodeHost`, which does the same for a raft-node. It adds what only a member has: an embedded broker, and a data directory in etcd's layout. */
 export class MemberHost extends NodeHost implements RunningMemberHost {
   /** The member's embedded broker. `undefined` if the member uses external brokers (`--nats-url`). */
   broker: MemberBroker | undefined;
+  /** Answers health probes during long work at the start, such as a restore, while the gateway isn't running yet. */
   readonly probes = new StartProbes();
   #flags: Flags;
   #serverInfoProber: ServerInfoProber;
@@ -104,15 +102,15 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
    */
   #credentialsFileId: string | undefined;
   #natsPorts: NatsPorts | undefined;
+  /** Listens at the peer URLs while this member joins, to learn the cluster name of the brokers that dial it. */
   #incomingDialListener: ClusterNameListener | undefined;
+  /** The etcd data directory that this member is about to take over, if any. */
   #etcdData: EtcdDirectory | undefined;
   /** A broker connection with the role `client`, for requests to the gateways of other members. */
   #clientTransport: Transport | undefined;
-  /**
-   * The last summary that was read of this member's data. While the data are retired (barred from voting),
-   * the member reports this summary to `quorate recover` over `#retiredDataTransport`.
-   */
+  /** The latest summary of this member's own data. If the data are retired (barred from voting), the member reports this summary to `quorate recover`. */
   #ownData: QueryResponses["ownData"] | undefined;
+  /** The broker connection on which the member answers `quorate recover` while its data are retired. */
   #retiredDataTransport: Transport | undefined;
 
   constructor(
@@ -197,6 +195,7 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     return (await super.hasRecoveryIntent()) || (await hasRestoreIntentAsync(this.#rootDataDir));
   }
 
+  /** Returns the names of other clusters whose brokers have dialed this member. */
   callers(): QueryResponses["callers"] {
     const refusedClusterNames = [
       this.#incomingDialListener?.cluster ?? "",
@@ -280,10 +279,10 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
         ancestors: network.ancestors,
         etcdClusterId: isTakingOver ? etcdClusterId : undefined,
       };
-      const options = { ...this.memberOptions, brokerCluster: network.brokerCluster };
+      const brokerOptions = { ...this.memberOptions, brokerCluster: network.brokerCluster };
       const peers = network.peers.filter(isUsableUrl);
       const blockedUrls = network.blockedUrls;
-      this.broker = await startMemberBroker(options, {
+      this.broker = await startMemberBroker(brokerOptions, {
         ...this.dependencies,
         settings,
         peers,
@@ -321,7 +320,7 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     const { dataDir, nodeDir } = this.settings;
     const { logger } = this.dependencies;
     this.probes.open("the member is taking over the data of etcd", this.memberOptions.listenMetricsUrls);
-    const isAlone = identity.forced !== undefined;
+    const isForcedNewCluster = identity.forced !== undefined;
     const peerUrls = this.broker === undefined ? [] : identity.peers.filter(isUsableUrl);
     using nameNegotiation = new ClusterNameNegotiation(
       { cluster, clusterId, peerUrls, gaveUpPreferredName },
@@ -336,7 +335,7 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
         dataDir,
         nodeDir,
         electionTimeoutMs,
-        isAlone,
+        isAlone: isForcedNewCluster,
         keepRevisions,
       },
       {
@@ -406,9 +405,9 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
   }
 
   /**
-   * Returns the work that a start must do first. An interrupted in-place recovery is finished before the data
-   * directory is checked. In the middle of such a recovery the files have two different cluster ids, and the
-   * check would mistake that for a replaced `member/`.
+   * Returns the work that a start must do first. An interrupted in-place recovery must be finished before the data directory is checked ("settling").
+   *
+   * In the middle of such a recovery, the files have two different cluster ids. The check would conclude that an operator has replaced `member/`.
    */
   #firstUnfinishedWork(): UnfinishedWork {
     const nodeDir = this.#detectedNodeDir;
@@ -417,6 +416,7 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
       : "settling";
   }
 
+  /** Returns the split-brain reports that another cluster has sent, encoded as the cluster names of refused broker connections. */
   #sideReports(): SideReport[] {
     return (this.broker?.refusedClusters() ?? []).flatMap((name) => parseSideReport(name) ?? []);
   }
@@ -444,10 +444,10 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     this.#serverInfoProber = new ServerInfoProber(this.memberOptions, () => this.broker?.id);
     await this.probes.close();
     await checkOwnAddresses(this.memberOptions);
-    const directory = this.#hasOwnData() ? undefined : etcdDirectory(options);
+    const etcdDataDirectory = this.#hasOwnData() ? undefined : etcdDirectory(options);
     this.#etcdData =
-      directory === undefined ? undefined : readEtcdDirectory({ directory, walDir: options.walDir });
-    if (directory !== undefined) tryMarkTakeover(directory, { logger });
+      etcdDataDirectory === undefined ? undefined : readEtcdDirectory({ directory: etcdDataDirectory, walDir: options.walDir });
+    if (etcdDataDirectory !== undefined) tryMarkTakeover(etcdDataDirectory, { logger });
     this.#isDirectoryChecked = true;
   }
 

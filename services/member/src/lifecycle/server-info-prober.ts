@@ -9,10 +9,7 @@ import { advertisedPeerUrls } from "../options/initial-member-check";
 
 type ProbeResults = QueryResponses["serverInfos"];
 
-/**
- * The timeout of a probe, by its purpose. The timeouts for "start" and "check" are short, because each start
- * waits that long for a peer whose machine is off.
- */
+/** The timeout for reading a peer broker's server info, by the purpose of the probe. The timeouts for "start" and "check" are short, because each start of a member waits that long for a peer whose machine is off. */
 const PROBE_TIMEOUT_MS: Readonly<Record<ProbePurpose, number>> = {
   start: 700,
   check: 700,
@@ -23,7 +20,7 @@ const PROBE_TIMEOUT_MS: Readonly<Record<ProbePurpose, number>> = {
  * The extra time that a peer gets to send its server info after it has accepted the connection. Such a peer
  * is running, but may be busy or far away.
  */
-const GRACE_MS = 5000;
+const CONNECTED_PEER_GRACE_MS = 5000;
 const CACHE_REFRESH_MS = 1000;
 /**
  * How long the server info of a connected member is reused before the member is probed again. An open
@@ -38,11 +35,9 @@ const PEER_URL_HINT = "Give a member's peer URL, which usually has port 2380";
  * certificates are checked as for any connection between members.
  */
 export class ServerInfoProber {
+  /** The results that `probeCached` returns. `urls` holds the probed URLs, joined by commas. */
   #cachedProbe: { readonly urls: string; results: ProbeResults; refreshAt: number } | undefined;
-  /**
-   * The cached server infos of connected members. Each has the IP addresses to which its URL resolved when it
-   * was probed, and the time until which it may be reused.
-   */
+  /** The cached server infos of connected members. `addresses` holds the IP addresses to which the member's URL resolved when it was probed. `until` is when the entry expires. */
   #reusableServerInfos: readonly {
     readonly serverInfo: PeerServerInfo;
     readonly addresses: string;
@@ -68,7 +63,7 @@ export class ServerInfoProber {
     const probes = urls.map((url) =>
       probePeer(
         url,
-        { purpose, graceMs: urlsWithLongTimeout.includes(url) ? GRACE_MS : 0, ownId: this.ownId() },
+        { purpose, graceMs: urlsWithLongTimeout.includes(url) ? CONNECTED_PEER_GRACE_MS : 0, ownId: this.ownId() },
         reader,
       ),
     );
@@ -82,9 +77,9 @@ export class ServerInfoProber {
   }
 
   /**
-   * Probes with the purpose "check", but reuses the last server info of each connected member, which saves
-   * both sides a TLS handshake. An open connection survives a change in DNS. So a host name that now resolves
-   * to other addresses is probed again, because it may now lead to a cluster that a recovery created.
+   * Probes the peers with the purpose "check", but reuses the last server info of each member that is still connected. That saves both sides a TLS handshake.
+   *
+   * A member is probed anyway if its host name now resolves to other addresses. The open connection survives such a change in DNS, but a new connection may lead to another cluster, which a recovery has created.
    *
    * @param connectedUrls The peer URLs of the members that have just responded over the open connections.
    * @param brokerCluster The cluster name of this member's broker. Server info with another name is never
@@ -95,9 +90,9 @@ export class ServerInfoProber {
     connectedUrls: readonly string[],
     brokerCluster: string | undefined,
   ): Promise<ProbeResults> {
-    const candidates = connectedUrls.filter((url) => urls.includes(url) && isUsableUrl(url));
+    const reusableUrls = connectedUrls.filter((url) => urls.includes(url) && isUsableUrl(url));
     const addressesByUrl = new Map(
-      await Promise.all(candidates.map(async (url) => [url, await resolveAddresses(url)] as const)),
+      await Promise.all(reusableUrls.map(async (url) => [url, await resolveAddresses(url)] as const)),
     );
     const now = this.clock.now();
     const reusedEntries = this.#reusableServerInfos.filter(
@@ -107,8 +102,8 @@ export class ServerInfoProber {
     const results = await this.probe(urlsToProbe, "check");
     const newEntries = results.flatMap((serverInfo) => {
       const addresses = addressesByUrl.get(serverInfo.url);
-      const isPeer = "brokerCluster" in serverInfo && serverInfo.brokerCluster === brokerCluster;
-      return isPeer && addresses !== undefined
+      const isInOwnCluster = "brokerCluster" in serverInfo && serverInfo.brokerCluster === brokerCluster;
+      return isInOwnCluster && addresses !== undefined
         ? { serverInfo, addresses, until: now + SERVER_INFO_REUSE_MS }
         : [];
     });
@@ -121,14 +116,10 @@ export class ServerInfoProber {
    * ServerInfoReader.announceCluster}.
    */
   announceClusterName(url: string, cluster: string): void {
-    new ServerInfoReader(this.options, [url], { isShortLived: true }).announceCluster(url, cluster, GRACE_MS);
+    new ServerInfoReader(this.options, [url], { isShortLived: true }).announceCluster(url, cluster, CONNECTED_PEER_GRACE_MS);
   }
 
-  /**
-   * Probes with the purpose "check", but only the first call waits for the results. Later calls return the
-   * cached results, and refresh them in the background. So a peer whose machine is off doesn't slow down a
-   * member that polls.
-   */
+  /** Probes the peers with the purpose "check", for callers that poll. Only the first call waits for the results. Later calls return the cached results, and refresh them in the background. So a peer whose machine is off doesn't slow down the caller. */
   async probeCached(urls: readonly string[]): Promise<ProbeResults> {
     const cached = this.#cachedProbe;
     const nextRefreshAt = (): number => this.clock.now() + CACHE_REFRESH_MS;
@@ -182,9 +173,7 @@ async function probePeer(
   const readInfo = (): ReturnType<ServerInfoReader["read"]> =>
     reader.read(url, PROBE_TIMEOUT_MS[purpose], graceMs);
   const firstAttempt = await readInfo();
-  // If the peer closes the connection without sending a byte, it has either refused this member's certificate
-  // or just exited. A second attempt tells the two apart. A broker that doesn't listen yet would look the
-  // same, but `PeerRelay.accept` on the peer prevents that case.
+  // "turned-away" means that the peer closed the connection without sending a byte. The peer has then either refused this member's certificate or just exited, and a second attempt tells which. A peer whose broker doesn't listen yet would look the same, but the peer's `PeerRelay.accept` prevents that case.
   const serverInfo =
     purpose === "join" && "code" in firstAttempt && firstAttempt.code === "turned-away"
       ? await readInfo()

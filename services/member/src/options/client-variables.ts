@@ -1,6 +1,6 @@
 import type { Environment } from "@quorate/options";
 
-const LOGIN_VARIABLES = [
+const BROKER_LOGIN_VARIABLES = [
   "QUORATE_BROKER_CREDENTIALS",
   "QUORATE_BROKER_TRUSTED_CA_FILE",
   "QUORATE_BROKER_CERT_FILE",
@@ -17,8 +17,8 @@ export function withoutClientVariables(
 ): { readonly env: Environment; readonly warnings: readonly string[] } {
   const usesExternalBrokers =
     argv.some((arg) => /^--?nats-url(=|$)/.test(arg)) || Boolean(env["ETCD_NATS_URL"]);
-  // With --nats-url the variables for the login may be meant for the member.
-  const ignoredNames = ["QUORATE_NATS_URL", ...(usesExternalBrokers ? [] : LOGIN_VARIABLES)].filter((name) =>
+  // With --nats-url, the member logs in at external brokers, so the broker login variables may be meant for it.
+  const ignoredNames = ["QUORATE_NATS_URL", ...(usesExternalBrokers ? [] : BROKER_LOGIN_VARIABLES)].filter((name) =>
     Boolean(env[name]),
   );
   if (ignoredNames.length === 0) return { env, warnings: [] };

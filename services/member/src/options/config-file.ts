@@ -45,7 +45,7 @@ const FLAGS_BY_GROUP: Readonly<Record<string, Readonly<Record<string, string>>>>
   "discovery-config": { endpoints: "discovery-endpoints", token: "discovery-token" },
 };
 
-/** Matches the two groups that restrict who may connect, also if their names are mistyped. */
+/** Matches the names of the sections `client-transport-security` and `peer-transport-security`, even if they are mistyped. */
 const SECURITY_GROUP = /transport|security/;
 
 export interface ConfigurationFile {
@@ -66,6 +66,7 @@ interface FileSetting {
   readonly flag: string;
   /** True if etcd's file format has no such setting in this group (section). */
   readonly isUnknown?: boolean;
+  /** True if the setting is in a `*-transport-security` section. */
   readonly isForSecurity?: boolean;
   readonly setting: Setting;
 }
@@ -73,7 +74,7 @@ interface FileSetting {
 /**
  * Reads a configuration file in etcd's format, which is YAML with the names of flags.
  *
- * @param isFlag Says whether a member has a flag of this name. etcd ignores unknown settings.
+ * @param isFlag Returns whether a member has a flag of this name. Other settings are ignored, as in etcd.
  * @throws {ConfigurationError} The file can't be read, or has another format.
  */
 export function readConfigFile(path: string, isFlag: (name: string) => boolean): ConfigurationFile {
@@ -101,12 +102,12 @@ export function readConfigFile(path: string, isFlag: (name: string) => boolean):
 }
 
 function readDocuments(path: string): Settings[] {
-  let kind: string | undefined;
+  let otherFileFormat: string | undefined;
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     const bytes = readSmallFile(path);
-    kind = detectFileKind(bytes);
-    if (kind === undefined) return parseYamlSettings(decodeTextFile(bytes));
+    otherFileFormat = detectFileKind(bytes);
+    if (otherFileFormat === undefined) return parseYamlSettings(decodeTextFile(bytes));
   } catch (error) {
     throw configFileError(
       path,
@@ -114,7 +115,7 @@ function readDocuments(path: string): Settings[] {
       (error as NodeJS.ErrnoException).syscall !== undefined,
     );
   }
-  throw configFileError(path, `is ${kind}, not YAML`);
+  throw configFileError(path, `is ${otherFileFormat}, not YAML`);
 }
 
 function flattenSettings(path: string, document: Settings): FileSetting[] {
@@ -124,16 +125,16 @@ function flattenSettings(path: string, document: Settings): FileSetting[] {
     const isForSecurity = SECURITY_GROUP.test(name) && isSettings(setting);
     if (!isGroup && !isForSecurity) return [{ source: name, flag: withoutExperimentalPrefix(name), setting }];
     if (!isSettings(setting)) throw configFileError(path, `${name} needs names and their values`);
-    const flags = new Map(Object.entries(FLAGS_BY_GROUP[name] ?? {}));
+    const flagBySettingName = new Map(Object.entries(FLAGS_BY_GROUP[name] ?? {}));
     return [...setting].flatMap(([innerName, innerSetting]): FileSetting[] => {
       if (innerSetting === undefined) return [];
       const flag =
-        flags.get(innerName) ?? (isForSecurity ? guessFlag(name, innerName) : `${name}.${innerName}`);
+        flagBySettingName.get(innerName) ?? (isForSecurity ? guessFlag(name, innerName) : `${name}.${innerName}`);
       return [
         {
           source: `${name}.${innerName}`,
           flag,
-          isUnknown: !flags.has(innerName),
+          isUnknown: !flagBySettingName.has(innerName),
           isForSecurity,
           setting: innerSetting,
         },
@@ -147,26 +148,25 @@ function flattenSettings(path: string, document: Settings): FileSetting[] {
  * write a flag's name there, with or without the prefix `peer-`.
  */
 function guessFlag(group: string, name: string): string {
-  const side = group.includes("peer") ? "peer" : "client";
-  const flags = new Map(Object.entries(FLAGS_BY_GROUP[`${side}-transport-security`]!));
+  const sectionKind = group.includes("peer") ? "peer" : "client";
+  const flagBySettingName = new Map(Object.entries(FLAGS_BY_GROUP[`${sectionKind}-transport-security`]!));
   if (name.endsWith("skip-client-san-verification")) return "peer-skip-client-san-verification";
   const appliesToBothSides = /^(?:cipher-suites|tls-m..-version)$/.test(name);
-  if (side === "client" || appliesToBothSides || name.startsWith("peer-")) return flags.get(name) ?? name;
-  return flags.get(name) ?? `peer-${name}`;
+  if (sectionKind === "client" || appliesToBothSides || name.startsWith("peer-")) return flagBySettingName.get(name) ?? name;
+  return flagBySettingName.get(name) ?? `peer-${name}`;
 }
 
 function settingToFlags(path: string, source: string, name: string, setting: Setting): GivenFlag[] {
   if (isSettings(setting)) throw configFileError(path, `${source} needs a single value`);
   const text = formatSetting(name, setting);
-  // An empty value counts as an unset flag. The exception is the token, where an empty token differs from the
-  // default token.
+  // An empty value counts as an unset flag. The exception is `initial-cluster-token`, where an empty token differs from the default token.
   return text === "" && name !== "initial-cluster-token" ? [] : [{ source, name, value: text }];
 }
 
 function formatSetting(name: string, setting: Exclude<Setting, Settings>): string {
   return [setting]
     .flat()
-    .map((single) => formatSingleValue(name, single))
+    .map((singleValue) => formatSingleValue(name, singleValue))
     .join(",");
 }
 
@@ -175,12 +175,11 @@ function formatSetting(name: string, setting: Exclude<Setting, Settings>): strin
  * gives durations in nanoseconds, and also accepts yes/no and on/off for booleans.
  */
 function formatSingleValue(name: string, { value, text }: SingleValue): string {
-  const kind = etcdFlag(name)?.value;
-  // Text flags keep the value as it was written. `auto-compaction-retention` is an exception: it counts as
-  // text only because it may be a duration, so a number there is used as parsed.
-  if (kind === "text" && name !== "auto-compaction-retention") return text;
-  if (kind === "duration" && typeof value === "number") return `${BigInt(Math.round(value))}ns`;
-  if (kind === "switch" && typeof value === "string") {
+  const valueKind = etcdFlag(name)?.value;
+  // Text flags keep the value exactly as the file spells it. `auto-compaction-retention` is an exception. It is a text flag only because it may also hold a duration, so a number uses its parsed value.
+  if (valueKind === "text" && name !== "auto-compaction-retention") return text;
+  if (valueKind === "duration" && typeof value === "number") return `${BigInt(Math.round(value))}ns`;
+  if (valueKind === "switch" && typeof value === "string") {
     if (/^(?:y|yes|on)$/i.test(value)) return "true";
     if (/^(?:n|no|off)$/i.test(value)) return "false";
   }

@@ -6,14 +6,15 @@ export interface DiscoveryOptions {
   readonly domain: string;
   /** The value of `--discovery-srv-name`. */
   readonly service: string | undefined;
+  /** The name of this member. */
   readonly name: string;
   readonly advertisedPeerUrls: readonly string[];
 }
 
 export interface DnsResponses {
-  /** For each service, where its SRV records point. */
+  /** The targets of the SRV records: one list for each service name that was looked up, in the same order. */
   readonly targets: readonly (readonly { readonly host: string; readonly port: number }[])[];
-  /** IP addresses of all hosts. */
+  /** The IP addresses of each host, by host name. */
   readonly addresses: Readonly<Record<string, readonly string[]>>;
 }
 
@@ -90,9 +91,9 @@ function queryDns(services: readonly string[], hosts: readonly string[]): DnsRes
       const addresses = await all(known, async (host) => (await dns.lookup(host, { all: true })).map(({ address }) => address));
       console.log(JSON.stringify({ targets, addresses: Object.fromEntries(known.map((host, at) => [host, addresses[at]])) }));
     })();`;
-  const names = services.map((service) => dnsSearchNames(service));
+  const searchNamesByService = services.map((service) => dnsSearchNames(service));
   // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
-  const { stdout } = spawnSync(process.execPath, ["-e", script, JSON.stringify([names, hosts])], {
+  const { stdout } = spawnSync(process.execPath, ["-e", script, JSON.stringify([searchNamesByService, hosts])], {
     encoding: "utf8",
     timeout: DNS_TIMEOUT_MS,
   });

@@ -1,17 +1,16 @@
-/**
- * How etcd reads the value of a flag. A switch never takes the next argument as its value; all other flags
- * do. An empty text is the same as no flag.
- */
+/** How etcd reads the value of a flag. A "switch" is a boolean flag, and never takes the next argument as its value. All other kinds do. A "text" flag with an empty value counts as not given. */
 export type FlagKind = "switch" | "text" | "integer" | "duration";
 
+/** What one of etcd's flags does when it is given to a Quorate member. */
 export type FlagEffect =
   /**
    * The flag is supported. It maps to the member's option of the same name, or to the option named in `as`.
    */
   | { readonly kind: "works"; readonly as?: string; readonly note: string }
   /**
-   * The flag has no effect. The member starts, and logs `why` as a warning. `always` is the fixed behaviour
-   * for a boolean flag: a flag with that value gets no warning.
+   * The flag has no effect. The member starts, and logs `why` as a warning.
+   *
+   * For a boolean flag, `always` is the value that matches how Quorate always behaves. Giving the flag that value causes no warning.
    */
   | { readonly kind: "ignored"; readonly why: string; readonly always: boolean }
   /**
@@ -31,6 +30,7 @@ export type FlagEffect =
     };
 
 export interface EtcdFlag {
+  /** The kind of value that the flag takes. */
   readonly value: FlagKind;
   readonly effect: FlagEffect;
 }
@@ -55,9 +55,9 @@ function discoveryFlag(kind: FlagKind): EtcdFlag {
   return { value: kind, effect: { kind: "refused", why, harmless: [], onlyWithoutData: true } };
 }
 
-const NO_DISCOVERY = "it is only for a discovery service, which a member doesn't use";
-const NO_PROXY = "a member is never a proxy";
-const NO_V2 = "the API of etcd 2 is not served";
+const NO_DISCOVERY_SERVICE_REASON = "it is only for a discovery service, which a member doesn't use";
+const NOT_A_PROXY_REASON = "a member is never a proxy";
+const NO_V2_API_REASON = "the API of etcd 2 is not served";
 const NO_DEFRAGMENTATION = "there is nothing to defragment";
 const LEASES_ALWAYS_CHECKPOINTED =
   "the remaining time of a lease with a TTL above two minutes is always saved once a minute";
@@ -67,13 +67,10 @@ const TRACING_SET_BY_OTEL = "tracing is set by OTEL_* variables";
 const USE_CORRUPT_CHECK_TIME = "--corrupt-check-time compares the members";
 const NO_CONNECTIONS_TO_SELF = "a member doesn't connect to its own client addresses";
 const SLOW_REQUESTS_IN_METRICS = "metrics and traces show slow requests";
-const ZERO_IS_DEFAULT = "0 means the default.";
-const OBSOLETE = "it has no effect in etcd either";
+const ZERO_MEANS_DEFAULT_NOTE = "0 means the default.";
+const OBSOLETE_IN_ETCD_REASON = "it has no effect in etcd either";
 
-/**
- * All flags of etcd 3.4 to 3.7 and their effect here, in the groups of `etcd --help`. Many had the prefix
- * `experimental-` in some versions; they stand here without it, and both spellings are taken.
- */
+/** All flags of etcd 3.4 to 3.7 and their effect in Quorate, grouped as in `etcd --help`. Many flags have the prefix `experimental-` in some etcd versions. They are listed without it, and both spellings are accepted. */
 export const ETCD_FLAGS = {
   Member: {
     name: supportedFlag("text"),
@@ -135,20 +132,20 @@ export const ETCD_FLAGS = {
     "discovery-endpoints": discoveryFlag("text"),
     "discovery-srv": supportedFlag("text"),
     "discovery-srv-name": supportedFlag("text"),
-    "discovery-token": ignoredFlag("text", NO_DISCOVERY),
-    "discovery-fallback": ignoredFlag("text", NO_DISCOVERY),
-    "discovery-proxy": ignoredFlag("text", NO_DISCOVERY),
-    "discovery-dial-timeout": ignoredFlag("duration", NO_DISCOVERY),
-    "discovery-request-timeout": ignoredFlag("duration", NO_DISCOVERY),
-    "discovery-keepalive-time": ignoredFlag("duration", NO_DISCOVERY),
-    "discovery-keepalive-timeout": ignoredFlag("duration", NO_DISCOVERY),
-    "discovery-insecure-transport": ignoredFlag("switch", NO_DISCOVERY),
-    "discovery-insecure-skip-tls-verify": ignoredFlag("switch", NO_DISCOVERY),
-    "discovery-cert": ignoredFlag("text", NO_DISCOVERY),
-    "discovery-key": ignoredFlag("text", NO_DISCOVERY),
-    "discovery-cacert": ignoredFlag("text", NO_DISCOVERY),
-    "discovery-user": ignoredFlag("text", NO_DISCOVERY),
-    "discovery-password": ignoredFlag("text", NO_DISCOVERY),
+    "discovery-token": ignoredFlag("text", NO_DISCOVERY_SERVICE_REASON),
+    "discovery-fallback": ignoredFlag("text", NO_DISCOVERY_SERVICE_REASON),
+    "discovery-proxy": ignoredFlag("text", NO_DISCOVERY_SERVICE_REASON),
+    "discovery-dial-timeout": ignoredFlag("duration", NO_DISCOVERY_SERVICE_REASON),
+    "discovery-request-timeout": ignoredFlag("duration", NO_DISCOVERY_SERVICE_REASON),
+    "discovery-keepalive-time": ignoredFlag("duration", NO_DISCOVERY_SERVICE_REASON),
+    "discovery-keepalive-timeout": ignoredFlag("duration", NO_DISCOVERY_SERVICE_REASON),
+    "discovery-insecure-transport": ignoredFlag("switch", NO_DISCOVERY_SERVICE_REASON),
+    "discovery-insecure-skip-tls-verify": ignoredFlag("switch", NO_DISCOVERY_SERVICE_REASON),
+    "discovery-cert": ignoredFlag("text", NO_DISCOVERY_SERVICE_REASON),
+    "discovery-key": ignoredFlag("text", NO_DISCOVERY_SERVICE_REASON),
+    "discovery-cacert": ignoredFlag("text", NO_DISCOVERY_SERVICE_REASON),
+    "discovery-user": ignoredFlag("text", NO_DISCOVERY_SERVICE_REASON),
+    "discovery-password": ignoredFlag("text", NO_DISCOVERY_SERVICE_REASON),
     "strict-reconfig-check": supportedFlag(
       "switch",
       "A learner must always have caught up before it is promoted.",
@@ -158,9 +155,9 @@ export const ETCD_FLAGS = {
     "auto-compaction-mode": supportedFlag("text"),
     "set-member-localaddr": ignoredFlag("switch", NO_SUCH_PEER_OPTION),
     "wait-cluster-ready-timeout": ignoredFlag("duration", "a member serves once it knows a leader"),
-    "enable-v2": ignoredFlag("switch", NO_V2),
-    "enable-v2v3": ignoredFlag("text", NO_V2),
-    "v2-deprecation": ignoredFlag("text", NO_V2),
+    "enable-v2": ignoredFlag("switch", NO_V2_API_REASON),
+    "enable-v2v3": ignoredFlag("text", NO_V2_API_REASON),
+    "v2-deprecation": ignoredFlag("text", NO_V2_API_REASON),
   },
   Security: {
     "cert-file": supportedFlag("text"),
@@ -183,7 +180,7 @@ export const ETCD_FLAGS = {
     "peer-auto-tls": supportedFlag("switch"),
     "peer-crl-file": supportedFlag("text"),
     "peer-skip-client-san-verification": supportedFlag("switch"),
-    "self-signed-cert-validity": supportedFlag("integer", ZERO_IS_DEFAULT),
+    "self-signed-cert-validity": supportedFlag("integer", ZERO_MEANS_DEFAULT_NOTE),
     "cipher-suites": supportedFlag("text"),
     "tls-min-version": supportedFlag("text"),
     "tls-max-version": supportedFlag("text"),
@@ -192,7 +189,7 @@ export const ETCD_FLAGS = {
   },
   Auth: {
     "auth-token": supportedFlag("text"),
-    "auth-token-ttl": supportedFlag("integer", ZERO_IS_DEFAULT),
+    "auth-token-ttl": supportedFlag("integer", ZERO_MEANS_DEFAULT_NOTE),
     "bcrypt-cost": supportedFlag("integer", "A cost below 4 means the default."),
   },
   "Profiling and monitoring": {
@@ -245,31 +242,31 @@ export const ETCD_FLAGS = {
     "unsafe-no-fsync": ignoredFlag("switch", "a write is always synced before it is acknowledged"),
   },
   "Proxy of etcd 2": {
-    proxy: refusedFlag("text", `${NO_PROXY}; run a kv-gateway for that`, ["off"]),
-    "proxy-failure-wait": ignoredFlag("integer", NO_PROXY),
-    "proxy-refresh-interval": ignoredFlag("integer", NO_PROXY),
-    "proxy-dial-timeout": ignoredFlag("integer", NO_PROXY),
-    "proxy-write-timeout": ignoredFlag("integer", NO_PROXY),
-    "proxy-read-timeout": ignoredFlag("integer", NO_PROXY),
+    proxy: refusedFlag("text", `${NOT_A_PROXY_REASON}; run a kv-gateway for that`, ["off"]),
+    "proxy-failure-wait": ignoredFlag("integer", NOT_A_PROXY_REASON),
+    "proxy-refresh-interval": ignoredFlag("integer", NOT_A_PROXY_REASON),
+    "proxy-dial-timeout": ignoredFlag("integer", NOT_A_PROXY_REASON),
+    "proxy-write-timeout": ignoredFlag("integer", NOT_A_PROXY_REASON),
+    "proxy-read-timeout": ignoredFlag("integer", NOT_A_PROXY_REASON),
   },
   "Left from etcd 2": {
-    "cluster-active-size": ignoredFlag("switch", OBSOLETE),
-    "cluster-remove-delay": ignoredFlag("switch", OBSOLETE),
-    "cluster-sync-interval": ignoredFlag("switch", OBSOLETE),
-    config: ignoredFlag("switch", OBSOLETE),
-    force: ignoredFlag("switch", OBSOLETE),
-    "max-result-buffer": ignoredFlag("switch", OBSOLETE),
-    "max-retry-attempts": ignoredFlag("switch", OBSOLETE),
-    "peer-heartbeat-interval": ignoredFlag("switch", OBSOLETE),
-    "peer-election-timeout": ignoredFlag("switch", OBSOLETE),
-    "retry-interval": ignoredFlag("switch", OBSOLETE),
-    snapshot: ignoredFlag("switch", OBSOLETE),
-    v: ignoredFlag("switch", OBSOLETE),
-    vv: ignoredFlag("switch", OBSOLETE),
+    "cluster-active-size": ignoredFlag("switch", OBSOLETE_IN_ETCD_REASON),
+    "cluster-remove-delay": ignoredFlag("switch", OBSOLETE_IN_ETCD_REASON),
+    "cluster-sync-interval": ignoredFlag("switch", OBSOLETE_IN_ETCD_REASON),
+    config: ignoredFlag("switch", OBSOLETE_IN_ETCD_REASON),
+    force: ignoredFlag("switch", OBSOLETE_IN_ETCD_REASON),
+    "max-result-buffer": ignoredFlag("switch", OBSOLETE_IN_ETCD_REASON),
+    "max-retry-attempts": ignoredFlag("switch", OBSOLETE_IN_ETCD_REASON),
+    "peer-heartbeat-interval": ignoredFlag("switch", OBSOLETE_IN_ETCD_REASON),
+    "peer-election-timeout": ignoredFlag("switch", OBSOLETE_IN_ETCD_REASON),
+    "retry-interval": ignoredFlag("switch", OBSOLETE_IN_ETCD_REASON),
+    snapshot: ignoredFlag("switch", OBSOLETE_IN_ETCD_REASON),
+    v: ignoredFlag("switch", OBSOLETE_IN_ETCD_REASON),
+    vv: ignoredFlag("switch", OBSOLETE_IN_ETCD_REASON),
   },
 } as const satisfies Readonly<Record<string, Readonly<Record<string, EtcdFlag>>>>;
 
-/** Flags that are handled before all others. */
+/** The descriptions of the etcd flags that are handled separately, before all other flags. */
 export const ETCD_COMMAND_FLAGS = {
   "config-file":
     "A YAML file in etcd's format. Other flags and variables are ignored then, with a warning. One for security that the file doesn't fulfil is refused.",

@@ -14,6 +14,7 @@ export interface GivenFlag {
   readonly value: string | undefined;
 }
 
+/** What the translation of etcd's flags needs to know about the member. */
 export interface FlagRules {
   /** Names of the member's options that take no value. */
   readonly switches: ReadonlySet<string>;
@@ -46,17 +47,14 @@ const INTEGER_FLAG_RANGES: Readonly<Record<string, readonly [min: number, max: n
   "snapshot-catchup-entries": [1, 100_000_000],
 };
 
-/**
- * For these flags, etcd uses its default if the value is below the given minimum. That matters because
- * generated configuration files write 0 for "not set".
- */
+/** For each of these flags, etcd uses its default if the value is below the number listed here. That matters because generated configuration files write 0 for "not set". */
 const USE_DEFAULT_BELOW: Readonly<Record<string, number | undefined>> = {
   "auth-token-ttl": 1,
   "bcrypt-cost": 4,
   "self-signed-cert-validity": 1,
 };
 
-/** Normalizers for the flags whose values may have more forms in etcd than here. */
+/** Functions that clean up a flag's value, for the flags where etcd accepts more spellings than Quorate's option parser. */
 const NORMALIZERS: Readonly<Record<string, ((text: string) => string) | undefined>> = {
   "initial-cluster": normalizeList,
   "listen-client-urls": normalizeList,
@@ -67,7 +65,7 @@ const NORMALIZERS: Readonly<Record<string, ((text: string) => string) | undefine
   "advertise-client-urls": normalizeList,
 };
 
-/** Removes spaces, empty items and repeated ones from a list. */
+/** Removes spaces, empty items and duplicates from a comma-separated list. */
 function normalizeList(text: string): string {
   return [...new Set(text.split(",").map((part) => part.trim()))].filter((part) => part !== "").join();
 }
@@ -80,16 +78,15 @@ const FEATURE_GATE_FLAGS: Readonly<Record<string, string | undefined>> = {
   InitialCorruptCheck: "initial-corrupt-check",
 };
 
-/** Removes the prefix that many flags had in some version of etcd. */
+/** Removes the prefix `experimental-`, which many flags have in some versions of etcd. */
 export function withoutExperimentalPrefix(name: string): string {
   return name.replace(/^experimental-/, "");
 }
 
 /**
- * Splits arguments into flags, as Go's package `flag` does: one dash or two, `--name value` or
- * `--name=value`. A switch never takes the next argument as its value, and any other flag always does.
+ * Splits arguments into flags, as Go's package `flag` does: one dash or two, `--name value` or `--name=value`. A switch (boolean flag) never takes the next argument as its value, and any other flag always does.
  *
- * @returns `rest` has the arguments that are for the parser of the member's options alone, such as `--help`.
+ * @returns The flags in `given`. `rest` has the other arguments, such as `--help`, which go unchanged to the parser of the member's options.
  */
 export function flagsOfArguments(
   argv: readonly string[],
@@ -106,10 +103,10 @@ export function flagsOfArguments(
       continue;
     }
     const nextArg = argv[index + 1];
-    const takesNext =
+    const takesNextArgAsValue =
       inlineValue === undefined && nextArg !== undefined && !takesNoValue(name, nextArg, switches);
-    if (takesNext) index += 1;
-    flags.push({ source: `--${writtenName}`, name, value: takesNext ? nextArg : inlineValue });
+    if (takesNextArgAsValue) index += 1;
+    flags.push({ source: `--${writtenName}`, name, value: takesNextArgAsValue ? nextArg : inlineValue });
   }
   return { given: flags, rest: otherArgs };
 }
@@ -126,11 +123,10 @@ function takesNoValue(name: string, nextArg: string, switches: ReadonlySet<strin
 }
 
 /**
- * Returns etcd's variables (`ETCD_LISTEN_CLIENT_URLS`) as flags. An empty one counts as unset.
+ * Converts etcd's environment variables, such as `ETCD_LISTEN_CLIENT_URLS`, to flags. An empty variable counts as unset.
  *
- * @param isFlag Says whether a member has a flag of this name.
- * @returns `unknown` has the names of variables that are no flags. Kubernetes makes some for a Service with
- *   the name etcd.
+ * @param isFlag Returns whether a member has a flag of this name.
+ * @returns The flags in `given`. `unknown` has the names of the `ETCD_*` variables that match no flag. Kubernetes sets such variables if a Service is named etcd.
  */
 export function flagsOfEnvironment(
   env: Environment,
@@ -164,7 +160,7 @@ export function parseEtcdFlags(flags: readonly GivenFlag[], rules: FlagRules): P
     }
     const definition = etcdFlag(flag.name);
     const value = definition === undefined ? flag.value : normalizeValue(flag, definition);
-    if (value === INVALID) {
+    if (value === INVALID_VALUE) {
       problems.push({
         source: flag.source,
         given: flag.value,
@@ -187,7 +183,7 @@ export function parseEtcdFlags(flags: readonly GivenFlag[], rules: FlagRules): P
   return { args, warnings };
 }
 
-const INVALID = Symbol("invalid");
+const INVALID_VALUE = Symbol("invalid");
 
 const EXPECTED_VALUE_TEXTS: Readonly<Record<EtcdFlag["value"], string>> = {
   switch: "true or false",
@@ -197,25 +193,25 @@ const EXPECTED_VALUE_TEXTS: Readonly<Record<EtcdFlag["value"], string>> = {
 };
 
 /** Checks a value by etcd's rules, and returns it in the form that the options of a member take. */
-function normalizeValue({ value, name }: GivenFlag, { value: kind }: EtcdFlag): string | typeof INVALID {
+function normalizeValue({ value, name }: GivenFlag, { value: kind }: EtcdFlag): string | typeof INVALID_VALUE {
   switch (kind) {
     case "switch": {
       if (name === "initial-corrupt-check" && (value === "on" || value === "off"))
         return String(value === "on");
       const isOn = goBoolean(value ?? "true");
-      return isOn === undefined ? INVALID : String(isOn);
+      return isOn === undefined ? INVALID_VALUE : String(isOn);
     }
     case "integer": {
       const number = goInteger(value ?? "");
-      return number === undefined ? INVALID : String(number);
+      return number === undefined ? INVALID_VALUE : String(number);
     }
     case "duration": {
       const milliseconds = goDurationMs(value ?? "");
-      if (milliseconds === undefined) return INVALID;
+      if (milliseconds === undefined) return INVALID_VALUE;
       return milliseconds === 0 ? "0" : value!.replace(/^\+/, "");
     }
     case "text":
-      return value === undefined ? INVALID : (NORMALIZERS[name]?.(value) ?? value);
+      return value === undefined ? INVALID_VALUE : (NORMALIZERS[name]?.(value) ?? value);
   }
 }
 
@@ -237,22 +233,21 @@ function toMemberArgs(
   definition: EtcdFlag | undefined,
   { switches, warnings }: FlagRules & { readonly warnings: string[] },
 ): string[] {
-  const option = definition?.effect.kind === "works" ? (definition.effect.as ?? name) : name;
+  const optionName = definition?.effect.kind === "works" ? (definition.effect.as ?? name) : name;
   if (name === "debug") return value === "true" ? ["--log-level=debug"] : [];
-  // An empty text counts as an unset flag. The exception is the token, where an empty token differs from the
-  // default token.
+  // An empty text counts as an unset flag. The exception is `initial-cluster-token`, where an empty token differs from the default token.
   if (definition?.value === "text" && value === "" && name !== "initial-cluster-token") return [];
-  if (switches.has(option)) {
+  if (switches.has(optionName)) {
     const isOn = value === "on" || value === "off" ? value === "on" : goBoolean(value ?? "true");
-    return isOn === undefined ? [`--${option}=${value}`] : [isOn ? `--${option}` : `--no-${option}`];
+    return isOn === undefined ? [`--${optionName}=${value}`] : [isOn ? `--${optionName}` : `--no-${optionName}`];
   }
-  if (value === undefined) return [`--${option}`];
-  if (Number(value) >= 0 && Number(value) < (USE_DEFAULT_BELOW[option] ?? 0)) return [];
-  const [min, max] = INTEGER_FLAG_RANGES[option] ?? [-Infinity, Infinity];
+  if (value === undefined) return [`--${optionName}`];
+  if (Number(value) >= 0 && Number(value) < (USE_DEFAULT_BELOW[optionName] ?? 0)) return [];
+  const [min, max] = INTEGER_FLAG_RANGES[optionName] ?? [-Infinity, Infinity];
   const clamped = definition?.value === "integer" ? Math.min(max, Math.max(min, Number(value))) : undefined;
-  if (clamped === undefined || clamped === Number(value)) return [`--${option}=${value}`];
+  if (clamped === undefined || clamped === Number(value)) return [`--${optionName}=${value}`];
   warnings.push(`${source} is ${clamped}, not ${value}, which is beyond what is possible`);
-  return [`--${option}=${clamped}`];
+  return [`--${optionName}=${clamped}`];
 }
 
 function applyFeatureGate(

@@ -7,7 +7,7 @@ const BOOLEANS: ReadonlyMap<string, boolean> = new Map([
   ...["0", "f", "F", "false", "FALSE", "False"].map((text) => [text, false] as const),
 ]);
 
-/** Parses a boolean as Go does. Returns `undefined` for any other text, like the functions below. */
+/** Parses a boolean as Go does. Returns `undefined` if the text is not a boolean. */
 export function goBoolean(text: string): boolean | undefined {
   return BOOLEANS.get(text);
 }

@@ -1,11 +1,9 @@
 /**
  * Keeps a member from starting with a security setting that would be silently ignored.
  *
- * Like etcd, a member ignores flags and variables when it has a configuration file, and ignores settings with
- * unknown names. If such a setting is about security, the member would allow more access than its operator
- * expects. So the member starts only if the effective settings already provide what the ignored setting asks
- * for. That is common: many files repeat a restriction under a wrong name, such as `ca-file` beside
- * `trusted-ca-file`.
+ * Like etcd, a member ignores flags and variables when it has a configuration file. It also ignores settings with unknown names. If an ignored setting is about security, the member would allow more access than its operator expects.
+ *
+ * So the member starts only if the settings in force already provide what the ignored setting asks for. They often do, because many files repeat a restriction under a wrong name, such as `ca-file` beside `trusted-ca-file`.
  */
 import { resolve } from "node:path";
 import { flagName, isEncryptedUrl, type ConfigurationProblem, type OptionDefinition } from "@quorate/options";
@@ -26,15 +24,13 @@ export interface IgnoredSetting extends GivenFlag {
 }
 
 /** Maps flag names of etcd 3.3 and earlier to their current names. */
-const FORMER_NAMES: Readonly<Record<string, string | undefined>> = {
+const CURRENT_NAME_BY_OLD_NAME: Readonly<Record<string, string | undefined>> = {
   "ca-file": "trusted-ca-file",
   "peer-ca-file": "peer-trusted-ca-file",
 };
+/** Matches the security flags that Quorate has and etcd doesn't. */
 const QUORATE_SECURITY_FLAG = /^(?:nats-clients|audit-log(?:-subject)?|broker-(?:credentials|.*-file))$/;
-/**
- * Security flags that are safe to ignore. Without them, a member is stricter, or only generates different
- * certificates for itself.
- */
+/** Security flags that are safe to ignore. Ignoring one only makes a member stricter, or changes the certificates that it generates for itself. */
 const SAFE_TO_IGNORE = ["peer-skip-client-san-verification", "self-signed-cert-validity"];
 /**
  * Maps each boolean security flag to the flag that makes it redundant. For example, `--trusted-ca-file`
@@ -63,24 +59,24 @@ export function unmetSettings(
   ignored: readonly IgnoredSetting[],
   effectiveFlags: readonly GivenFlag[],
 ): ConfigurationProblem[] {
-  const valueOf = (name: string): string =>
+  const effectiveValueOf = (name: string): string =>
     effectiveFlags.findLast((flag) => flag.name === name)?.value ?? String(DEFAULT_BY_FLAG.get(name) ?? "");
   return ignored
     .filter(
       (setting) =>
-        !isSatisfiedAnyway({ ...setting, name: FORMER_NAMES[setting.name] ?? setting.name }, valueOf),
+        !isSatisfiedAnyway({ ...setting, name: CURRENT_NAME_BY_OLD_NAME[setting.name] ?? setting.name }, effectiveValueOf),
     )
     .map(({ source, why }) => ({ source, given: undefined, allowed: `would have no effect: ${why}` }));
 }
 
-function isSatisfiedAnyway(setting: IgnoredSetting, valueOf: (name: string) => string): boolean {
+function isSatisfiedAnyway(setting: IgnoredSetting, effectiveValueOf: (name: string) => string): boolean {
   const { name, value = "true" } = setting;
-  const effectiveValue = valueOf(name);
+  const effectiveValue = effectiveValueOf(name);
   if (name === "listen-nats-url" && value === "off") return effectiveValue === value;
   if (/^listen-.*-urls?$/.test(name)) return !areEncrypted(value) || areEncrypted(effectiveValue);
   if (!isForSecurity(setting) || value === "" || value === "*" || goBoolean(value) === false) return true;
   const implyingFlag = IMPLIED_BY[name];
-  if (implyingFlag !== undefined) return goBoolean(effectiveValue) === true || valueOf(implyingFlag) !== "";
+  if (implyingFlag !== undefined) return goBoolean(effectiveValue) === true || effectiveValueOf(implyingFlag) !== "";
   if (name.endsWith("-file")) return effectiveValue !== "" && resolve(effectiveValue) === resolve(value);
   return value.split(",").sort().join() === effectiveValue.split(",").sort().join();
 }

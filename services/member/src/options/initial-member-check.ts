@@ -9,8 +9,8 @@ type GivenOptions = OptionsOf<typeof MEMBER_OPTIONS>;
 /**
  * Checks the flags that describe the initial members.
  *
- * @param hasData The member has run before, so these flags don't count any more.
- * @returns A sentence for each broken rule.
+ * @param hasData True if the member has run before. The flags are then ignored, and so not checked.
+ * @returns An error message for each problem.
  */
 export function checkInitialMembers(options: InitialMemberOptions, hasData: boolean): string[] {
   if (hasData) return [];
@@ -25,11 +25,11 @@ export function checkInitialMembers(options: InitialMemberOptions, hasData: bool
   if (options.discoverySrv !== undefined)
     problems.push("--initial-cluster and --discovery-srv exclude each other");
   const ownEntry = parseInitialCluster(initialCluster).find((initialMember) => initialMember.name === name);
-  const advertised = advertisedPeerUrls(options);
+  const advertisedUrls = advertisedPeerUrls(options);
   if (ownEntry === undefined) problems.push(`--initial-cluster does not name ${name}, which is --name`);
-  else if (schemesAndPorts(ownEntry.peerUrls) !== schemesAndPorts(advertised))
+  else if (schemesAndPorts(ownEntry.peerUrls) !== schemesAndPorts(advertisedUrls))
     problems.push(
-      `--initial-cluster has ${ownEntry.peerUrls.join()} for ${name}, but --initial-advertise-peer-urls is ${advertised.join()}`,
+      `--initial-cluster has ${ownEntry.peerUrls.join()} for ${name}, but --initial-advertise-peer-urls is ${advertisedUrls.join()}`,
     );
   return problems;
 }

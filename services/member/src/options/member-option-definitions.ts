@@ -14,7 +14,7 @@ import { GATEWAY_SETTINGS } from "@quorate/kv-gateway";
 import { NODE_SETTINGS } from "@quorate/raft-node";
 import { FANOUT_SETTINGS } from "@quorate/watch-fanout";
 
-const NAMED_URL = /[^,=]+=(?:https?:\/\/[^\s,=/]+:\d+|unixs?:\/\/[^\s,=]+)/;
+const NAME_AND_PEER_URL_PATTERN = /[^,=]+=(?:https?:\/\/[^\s,=/]+:\d+|unixs?:\/\/[^\s,=]+)/;
 
 /**
  * The options of `quorate member`. Options that etcd has too use etcd's names. The options of the services
@@ -55,7 +55,7 @@ export const MEMBER_OPTIONS = {
   },
   initialCluster: {
     schema: matching(
-      new RegExp(`${NAMED_URL.source}(?:,${NAMED_URL.source})*`),
+      new RegExp(`${NAME_AND_PEER_URL_PATTERN.source}(?:,${NAME_AND_PEER_URL_PATTERN.source})*`),
       "NAME=PEER_URL,NAME=PEER_URL,...",
     ).optional(),
     description:
@@ -76,8 +76,7 @@ export const MEMBER_OPTIONS = {
     description: "Suffix of the services that --discovery-srv asks for: _etcd-server-NAME._tcp",
   },
   initialClusterState: {
-    // "join" means the same as "existing". It is the raft-node's name for that value, and `member add` prints
-    // it.
+    // "join" means the same as "existing". It is accepted because the raft-node uses that name, and `member add` prints it.
     schema: oneOf("new", "existing", "join"),
     description:
       "What an empty data directory means: bootstrap a new cluster (new), or join a running cluster to which this member was added (existing)",

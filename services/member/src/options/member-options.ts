@@ -36,7 +36,7 @@ import { natsAccessOf, type NatsAccess } from "./nats-access";
  */
 const HEARTBEATS_PER_ELECTION_MIN = 5;
 
-const parse = defineOptions({
+const parseOptionValues = defineOptions({
   name: "quorate member",
   description:
     "Runs one member of a cluster as one process: raft-node, gateway and watch-fanout, and a broker of its own. It takes etcd's flags, " +
@@ -59,7 +59,7 @@ const parse = defineOptions({
     pushAll(problems, checkNodeSettings(options));
     pushAll(problems, checkPeerTls(options));
     pushAll(problems, checkInitialMembers(options, hasData(options)));
-    // The broker would refuse such an address for its routes, and log it with the password.
+    // The broker would refuse a peer URL with a user and password as a route, and would log that URL, including the password.
     if (natsUrl === undefined && initialPeerUrls(options)?.some((url) => /^https?:.*:.*@/.test(url)))
       problems.push("this member's peer URL can't have a user and a password");
     if (electionTimeout < heartbeatInterval * HEARTBEATS_PER_ELECTION_MIN)
@@ -83,12 +83,9 @@ const parse = defineOptions({
   },
 });
 
-export type MemberOptions = ReturnType<typeof parse> &
+export type MemberOptions = ReturnType<typeof parseOptionValues> &
   NatsAccess & {
-    /**
-     * Name of the cluster in subjects and on the brokers: the stored one, or else the one derived from
-     * `initialClusterToken`.
-     */
+    /** The cluster's name in NATS subjects and on the brokers. It is the name stored in the data directory. If none is stored, it is derived from `initialClusterToken`. */
     readonly cluster: string;
     /**
      * The cluster name that is derived from `--initial-cluster-token`. Only set if the operator gave that
@@ -99,7 +96,7 @@ export type MemberOptions = ReturnType<typeof parse> &
     readonly givenNatsUrl: string | undefined;
     /** Whether the operator gave `--listen-peer-urls`. */
     readonly namesPeerUrls: boolean;
-    /** The role that the member requests if the cluster has no member of its name. */
+    /** The role with which this member asks to join, if the cluster has no member of its name. */
     readonly requestedRole: RequestedRole;
   };
 
@@ -124,9 +121,9 @@ const SWITCHES = new Set(
 );
 
 /**
- * The environment variables that still apply when a configuration file is used, unless the file sets the same
- * option. During a rolling upgrade, pods of two builds share one file, so options that only one build knows
- * must come from each pod's own variables.
+ * The environment variables that still apply when a configuration file is used, unless the file sets the same option.
+ *
+ * During a rolling upgrade, pods of two Quorate versions share one file. So an option that only one version knows must come from each pod's own variables.
  */
 const VARIABLES_KEPT_WITH_FILE = [
   "QUORATE_AUTO_HEAL",
@@ -144,10 +141,9 @@ function isFlag(name: string): boolean {
 }
 
 /**
- * Reads the options of a member. They come either from a configuration file, or from flags, `QUORATE_*`
- * variables and `ETCD_*` variables, in this order of precedence.
+ * Reads the options of a member. If a configuration file is given, they come from that file. Otherwise they come from flags, `QUORATE_*` variables and `ETCD_*` variables, in this order of precedence.
  *
- * @param keepFlag Filters the flags, so that a check can continue past those that are refused.
+ * @param keepFlag Returns false for a flag to drop. A check can use it to continue without the flags that are refused.
  * @throws {ConfigurationError} Options are invalid.
  * @throws {InformationRequest} `--help` or `--version` was given.
  */
@@ -167,19 +163,18 @@ export function parseMemberOptions(
         allowed: "is no flag. Give a switch its value with =, as in --switch=false",
       },
     ]);
-  // `--cluster` is what the separate services call this option, so it is accepted as an alias. The variable
-  // QUORATE_CLUSTER is not, because it may be meant for the client commands.
+  // The separate services call the cluster's name `--cluster`, so that flag is accepted as an alias of `--initial-cluster-token`. The variable QUORATE_CLUSTER is not accepted, because it may be meant for the client commands.
   const commandLineFlags = commandLine.given
     .filter(({ name }) => name !== "config-file")
     .map((flag) => (flag.name === "cluster" ? { ...flag, name: "initial-cluster-token" } : flag));
-  const variables = flagsOfEnvironment(env, isFlag);
+  const allEtcdVariables = flagsOfEnvironment(env, isFlag);
   const configFile =
     commandLine.given.findLast(({ name }) => name === "config-file")?.value ||
     env["ETCD_CONFIG_FILE"] ||
     env["QUORATE_CONFIG_FILE"];
-  const unknownQuorateVariables = unknownVariables(env, [...parse.variables, "QUORATE_CONFIG_FILE"]);
+  const unknownQuorateVariables = unknownVariables(env, [...parseOptionValues.variables, "QUORATE_CONFIG_FILE"]);
   const warnings = variableWarnings(
-    configFile ? unknownQuorateVariables : [...variables.unknown, ...unknownQuorateVariables],
+    configFile ? unknownQuorateVariables : [...allEtcdVariables.unknown, ...unknownQuorateVariables],
   );
   const obsoleteCaFlags = flagsOfEnvironment(
     env,
@@ -188,7 +183,7 @@ export function parseMemberOptions(
   const quorateVariables = quorateVariablesAsFlags(env);
   if (!configFile) {
     const overridingNames = new Set([...commandLineFlags, ...quorateVariables].map(({ name }) => name));
-    const etcdVariables = variables.given.filter(({ name }) => !overridingNames.has(name));
+    const etcdVariables = allEtcdVariables.given.filter(({ name }) => !overridingNames.has(name));
     pushAll(warnings, clientVariableWarnings);
     refuseIgnoredSecuritySettings(obsoleteCaFlags.filter(keepFlag), [
       ...etcdVariables,
@@ -203,7 +198,7 @@ export function parseMemberOptions(
     );
   }
   const { flags: fileFlags, ignored: ignoredFileSettings } = readConfigFile(configFile, isFlag);
-  const flagsOverriddenByFile = [...commandLineFlags, ...variables.given, ...quorateVariables]
+  const flagsOverriddenByFile = [...commandLineFlags, ...allEtcdVariables.given, ...quorateVariables]
     .filter(({ source }) => !VARIABLES_KEPT_WITH_FILE.includes(source))
     .map((flag) => ({
       ...flag,
@@ -247,15 +242,15 @@ function resolveOptions(
   const name = valueOf("name") || env["QUORATE_NAME"];
   const dataDir = valueOf("data-dir") || env["QUORATE_DATA_DIR"];
   const hasToken = Boolean(valueOf("initial-cluster-token") || env["QUORATE_INITIAL_CLUSTER_TOKEN"]);
-  const translated = parseEtcdFlags(flags, {
+  const translatedFlags = parseEtcdFlags(flags, {
     switches: SWITCHES,
     hasData: hasData({ name: name || MEMBER_OPTIONS.name.default, dataDir: dataDir || undefined }),
   });
-  const parsed = parse([...translated.args, ...otherArgs], env);
+  const parsedOptions = parseOptionValues([...translatedFlags.args, ...otherArgs], env);
   const options = {
-    ...parsed,
-    ...(parsed.join !== undefined && ({ initialClusterState: "existing", autoHeal: true } as const)),
-    initialCluster: parsed.initialCluster ?? discoveredInitialMembers(parsed),
+    ...parsedOptions,
+    ...(parsedOptions.join !== undefined && ({ initialClusterState: "existing", autoHeal: true } as const)),
+    initialCluster: parsedOptions.initialCluster ?? discoveredInitialMembers(parsedOptions),
     namesPeerUrls: Boolean(valueOf("listen-peer-urls") || env["QUORATE_LISTEN_PEER_URLS"]),
   };
   const accessProblems = options.natsUrl === undefined ? checkPeerAccess(options) : [];
@@ -279,23 +274,20 @@ function resolveOptions(
       givenCluster: hasToken ? clusterNameFromToken(options.initialClusterToken) : undefined,
     },
     choosesNatsPort: !options.listenNatsUrl?.startsWith("nats:") && options.natsUrl === undefined,
-    warnings: [...warnings, ...translated.warnings, ...peerCertificateWarnings(options)],
+    warnings: [...warnings, ...translatedFlags.warnings, ...peerCertificateWarnings(options)],
   };
 }
 
 /** Looks up the initial members in DNS, if `--discovery-srv` is given and the member has no data yet. */
-function discoveredInitialMembers(options: ReturnType<typeof parse>): string | undefined {
+function discoveredInitialMembers(options: ReturnType<typeof parseOptionValues>): string | undefined {
   const { name, discoverySrv: domain, discoverySrvName: service } = options;
   if (domain === undefined || hasData(options)) return undefined;
   const advertisedPeerUrls = options.initialAdvertisePeerUrls ?? reachableUrls(options.listenPeerUrls);
   return discoverInitialCluster({ domain, service, name, advertisedPeerUrls });
 }
 
-/**
- * Warns about peer certificate flags that have no effect. The gateway does the same for the certificates that
- * clients see.
- */
-function peerCertificateWarnings(options: ReturnType<typeof parse>): string[] {
+/** Returns a warning for each peer certificate flag that has no effect. The flags for client-facing certificates are checked by the gateway. */
+function peerCertificateWarnings(options: ReturnType<typeof parseOptionValues>): string[] {
   const warnings: string[] = [];
   if (options.peerAutoTls && options.peerCertFile !== undefined)
     warnings.push("--peer-auto-tls has no effect: --peer-cert-file is given");

@@ -8,7 +8,9 @@ export interface NatsAccessSettings extends Pick<TlsSettings, "trustedCaFile" | 
   readonly listenClientUrls: readonly string[];
   readonly listenClientHttpUrls?: readonly string[] | undefined;
   readonly listenNatsUrl?: string | undefined;
+  /** The directory with the secrets of the applications that may connect. */
   readonly natsClients?: string | undefined;
+  /** With "shared", clients without a secret may subscribe to each other's inboxes. */
   readonly natsInboxes: "private" | "shared";
 }
 
@@ -18,10 +20,7 @@ export interface NatsAccess {
   readonly listenNatsUrl: string;
   /** The address of this process's NATS proxy, which accepts applications for the broker. */
   readonly natsProxyUrl: string | undefined;
-  /**
-   * Who may connect to the broker. With "off", a secret is required too, and the broker has no address for
-   * applications.
-   */
+  /** Who may connect to the broker. "off" means that the broker has no address for applications, and that it accepts only logins with a secret. */
   readonly natsAdmits: "anybody" | "with-certificate" | "with-secret" | "off";
 }
 
@@ -40,18 +39,15 @@ export function admitsLocalUsers(settings: NatsAccessSettings): boolean {
   return !needsClientCertificates(settings) && urls.some((url) => socketPathOf(url) === undefined);
 }
 
-/**
- * Decides who may use the broker. It is as restricted as the client port, unless the operator has given an
- * unencrypted address for it.
- */
+/** Decides who may use the broker. The broker is as restricted as the etcd client port, unless the operator has configured an unencrypted address for the broker. */
 export function natsAccessOf(settings: NatsAccessSettings): NatsAccess {
   const { listenNatsUrl: configuredUrl, natsClients } = settings;
   const needsCertificates = needsClientCertificates(settings);
   if (configuredUrl === "off")
     return { listenNatsUrl: NATS_URL_DEFAULT, natsProxyUrl: undefined, natsAdmits: "off" };
   if (configuredUrl !== undefined && isEncryptedUrl(configuredUrl)) {
-    const admitsWithoutSecret = needsCertificates ? "with-certificate" : "anybody";
-    const natsAdmits = natsClients === undefined ? admitsWithoutSecret : "with-secret";
+    const policyWithoutSecrets = needsCertificates ? "with-certificate" : "anybody";
+    const natsAdmits = natsClients === undefined ? policyWithoutSecrets : "with-secret";
     return { listenNatsUrl: NATS_URL_DEFAULT, natsProxyUrl: configuredUrl, natsAdmits };
   }
   const url = configuredUrl ?? NATS_URL_DEFAULT;
@@ -63,12 +59,12 @@ export function natsAccessOf(settings: NatsAccessSettings): NatsAccess {
     : { listenNatsUrl: url, natsProxyUrl: url, natsAdmits: "anybody" };
 }
 
-/** Returns the address for applications, unless it is `off`. */
+/** Returns a list with the address at which applications connect to the broker. The list is empty if `--listen-nats-url` is `off`. */
 export function applicationUrls(access: NatsAccess): readonly string[] {
   return access.natsAdmits === "off" ? [] : [access.natsProxyUrl ?? access.listenNatsUrl];
 }
 
-/** A choice of the operator that makes the broker weaker than the client port. */
+/** A setting that leaves the broker less protected than the etcd client port. */
 export interface NatsWeakness {
   readonly flag: string;
   readonly url: string;

@@ -26,9 +26,9 @@ export type Settings = ReadonlyMap<string, Setting | undefined>;
 const DEPTH_MAX = 16;
 
 /**
- * Returns the settings of each document that isn't empty.
+ * Parses a YAML file, and returns the settings of each document in it that isn't empty.
  *
- * @throws {Error} The text is no YAML, or a document has no names with values.
+ * @throws {Error} The text is not valid YAML, or a document is not a mapping of names to values.
  */
 export function parseYamlSettings(text: string): Settings[] {
   return parseAllDocuments(text, { uniqueKeys: false }).flatMap((document) => {
@@ -55,10 +55,10 @@ function parseSetting(nodeOrAlias: unknown, document: Document, depth: number): 
 
 function parseSettingsMap(map: YAMLMap, document: Document, depth: number): Settings {
   const settings = new Map<string, Setting | undefined>();
-  const spellings = new Map<string, string>();
+  const originalSpellingByName = new Map<string, string>();
   for (const { key, value } of map.items) {
-    const spelling = singleValueOf(resolveAlias(key, document))?.text ?? "";
-    const name = spelling.toLowerCase();
+    const originalSpelling = singleValueOf(resolveAlias(key, document))?.text ?? "";
+    const name = originalSpelling.toLowerCase();
     if (name === "<<") {
       // Unlike in the YAML standard, a merge key (`<<`) overrides the settings that come before it.
       for (const [mergedName, setting] of mergedSettings(value, document, depth + 1))
@@ -69,12 +69,12 @@ function parseSettingsMap(map: YAMLMap, document: Document, depth: number): Sett
     const setting = parseSetting(value, document, depth + 1);
     // If a group appears twice with different capitalization, YAML sees two keys. So the second group is
     // merged into the first instead of replacing it.
-    const isOtherSpellingOfGroup = isSettings(earlierSetting) && spelling !== (spellings.get(name) ?? name);
+    const isOtherSpellingOfGroup = isSettings(earlierSetting) && originalSpelling !== (originalSpellingByName.get(name) ?? name);
     settings.set(
       name,
       isOtherSpellingOfGroup && isSettings(setting) ? new Map([...earlierSetting, ...setting]) : setting,
     );
-    spellings.set(name, spelling);
+    originalSpellingByName.set(name, originalSpelling);
   }
   return settings;
 }

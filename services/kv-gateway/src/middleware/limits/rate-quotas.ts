@@ -8,21 +8,25 @@ import type { QuotaView } from "./quota-view";
 
 type RateName = "writeRate" | "requestRate";
 
-/** An amount of bytes or requests that a gateway has let through under one rate quota. */
+/** The bytes or requests that one gateway has admitted under one rate quota since it last published its usage. */
 export interface RateUse extends QuotaSubject {
+  /** True if `amount` counts requests, false if it counts written bytes. */
   readonly isRequests: boolean;
   readonly amount: number;
 }
 
 export interface RateQuotasDependencies {
   readonly clock: Clock;
+  /** The gateway's copy of the quota definitions, by key prefix and by user. */
   readonly view: Pick<QuotaView, "prefixes" | "users">;
+  /** Returns the checker of permissions, if the gateway has one. */
   readonly access: () => Pick<AccessControl, "checkWrite"> | undefined;
   /** Publishes this gateway's usage to the other gateways. */
   readonly publishUsage: (uses: RateUse[]) => void;
 }
 
-type CostByRate = Map<RateBucket, number>;
+/** The tokens (bytes or requests) to take from each token bucket. */
+type TokensByBucket = Map<RateBucket, number>;
 
 /**
  * A gateway collects its rate usage for this long, and then publishes it to the other gateways in one
@@ -41,12 +45,14 @@ const BUCKET_IDLE_MS = 10_000;
 export class RateQuotas {
   /** The token buckets of the rate quotas that are in use, by `rateId`. */
   readonly #bucketsById = new Map<string, RateBucket>();
-  readonly #unpublishedCosts: CostByRate = new Map();
+  /** The tokens that this gateway has taken, and has not yet reported to the other gateways. */
+  readonly #unpublishedCosts: TokensByBucket = new Map();
   #publishTimer: Timer | undefined;
-  #lastSweepAt = 0;
+  #lastIdleBucketCheckAt = 0;
 
   constructor(private readonly dependencies: RateQuotasDependencies) {}
 
+  /** True if any prefix or user has a quota. */
   get isOn(): boolean {
     const { prefixes, users } = this.dependencies.view;
     return prefixes.size > 0 || users.size > 0;
@@ -54,8 +60,8 @@ export class RateQuotas {
 
   /** Counts a request of the user, or returns the failure if it is over the quota. */
   admitRequest(user: string): RequestFailure | undefined {
-    const rate = this.#getOrCreateRate(this.dependencies.view.users.get(user), "requestRate");
-    return rate && this.#tryCharge(new Map([[rate, 1]]));
+    const bucket = this.#getOrCreateBucket(this.dependencies.view.users.get(user), "requestRate");
+    return bucket && this.#tryCharge(new Map([[bucket, 1]]));
   }
 
   /**
@@ -63,41 +69,38 @@ export class RateQuotas {
    * none of its quotas.
    */
   admitWrite(write: RequestOp, caller: Caller | undefined): RequestFailure | undefined {
-    const costs: CostByRate = new Map();
+    const costs: TokensByBucket = new Map();
     this.#addCosts(costs, write, caller);
     return costs.size === 0 ? undefined : this.#tryCharge(costs);
   }
 
   /** True if a write rate applies to a put of this write. */
   appliesTo(write: RequestOp, caller: Caller | undefined): boolean {
-    const costs: CostByRate = new Map();
+    const costs: TokensByBucket = new Map();
     this.#addCosts(costs, write, caller);
     return costs.size > 0;
   }
 
-  /**
-   * Charges the existing values that a completed write with `ignore_value` has stored again. This may
-   * overdraw the token buckets, which then delays later writes.
-   */
+  /** Takes tokens for a completed write with `ignore_value`. Such a write stores the existing values again, although its request doesn't contain them. The token buckets may go negative, which delays later writes. */
   charge(rewrittenValues: readonly RewrittenValue[], caller: Caller | undefined): void {
-    const costs: CostByRate = new Map();
-    for (const { key, bytes } of rewrittenValues) this.#addPut(costs, key, bytes, caller);
+    const costs: TokensByBucket = new Map();
+    for (const { key, bytes } of rewrittenValues) this.#addPutCosts(costs, key, bytes, caller);
     if (costs.size > 0) this.#charge(costs, this.dependencies.clock.now());
   }
 
-  /** Charges the usage that another gateway has reported to this gateway's token bucket. */
+  /** Takes the tokens that another gateway has used from this gateway's token bucket for the same quota. */
   chargeRemoteUsage({ prefix, user, isRequests, amount }: RateUse): void {
     const { view, clock } = this.dependencies;
     const quota = user === "" ? view.prefixes.get(prefix) : view.users.get(user);
-    this.#getOrCreateRate(quota, isRequests ? "requestRate" : "writeRate")?.charge(amount, clock.now());
+    this.#getOrCreateBucket(quota, isRequests ? "requestRate" : "writeRate")?.charge(amount, clock.now());
   }
 
   /**
    * Returns how many bytes or requests all gateways together let through under this quota in the last
    * complete second.
    */
-  lastSecondUsage(subject: QuotaSubject, name: RateName): number {
-    return this.#bucketsById.get(rateId(subject, name))?.lastSecond(this.dependencies.clock.now()) ?? 0;
+  lastSecondUsage(subject: QuotaSubject, rateName: RateName): number {
+    return this.#bucketsById.get(rateId(subject, rateName))?.lastSecond(this.dependencies.clock.now()) ?? 0;
   }
 
   close(): void {
@@ -105,69 +108,66 @@ export class RateQuotas {
   }
 
   /** Returns the bucket for a quota's rate, if it has one. A changed limit starts with a full bucket. */
-  #getOrCreateRate(quota: QuotaDefinition | undefined, name: RateName): RateBucket | undefined {
-    const limit = quota?.limits[name];
+  #getOrCreateBucket(quota: QuotaDefinition | undefined, rateName: RateName): RateBucket | undefined {
+    const limit = quota?.limits[rateName];
     if (quota === undefined || limit === undefined) return undefined;
-    const id = rateId(quota, name);
+    const id = rateId(quota, rateName);
     const existing = this.#bucketsById.get(id);
     if (existing?.limit === limit) return existing;
     const now = this.dependencies.clock.now();
     this.#deleteIdleBuckets(now);
-    const rate = new RateBucket(quota, name, limit, now);
-    this.#bucketsById.set(id, rate);
-    return rate;
+    const bucket = new RateBucket(quota, rateName, limit, now);
+    this.#bucketsById.set(id, bucket);
+    return bucket;
   }
 
   #deleteIdleBuckets(now: number): void {
-    if (now - this.#lastSweepAt < BUCKET_IDLE_MS) return;
-    this.#lastSweepAt = now;
-    for (const [id, rate] of this.#bucketsById) if (rate.isIdle(now)) this.#bucketsById.delete(id);
+    if (now - this.#lastIdleBucketCheckAt < BUCKET_IDLE_MS) return;
+    this.#lastIdleBucketCheckAt = now;
+    for (const [id, bucket] of this.#bucketsById) if (bucket.isIdle(now)) this.#bucketsById.delete(id);
   }
 
-  /**
-   * Adds the costs of an operation. The gateway can't know which branch of a transaction will run, so the
-   * costlier one counts.
-   */
-  #addCosts(costs: CostByRate, operation: RequestOp, caller: Caller | undefined): void {
+  /** Adds the bytes that an operation writes to `costs`. The gateway can't know which branch of a transaction will run, so each bucket is charged for the branch that writes more. */
+  #addCosts(costs: TokensByBucket, operation: RequestOp, caller: Caller | undefined): void {
     if (operation.kind === "put") {
       const { key, value } = operation.request;
-      return this.#addPut(costs, key, key.length + value.length, caller);
+      return this.#addPutCosts(costs, key, key.length + value.length, caller);
     }
     if (operation.kind !== "txn") return;
-    const successCosts: CostByRate = new Map();
-    const failureCosts: CostByRate = new Map();
-    for (const inner of operation.request.success) this.#addCosts(successCosts, inner, caller);
-    for (const inner of operation.request.failure) this.#addCosts(failureCosts, inner, caller);
-    for (const [rate, cost] of successCosts)
-      addCost(costs, rate, Math.max(cost, failureCosts.get(rate) ?? 0));
-    for (const [rate, cost] of failureCosts) if (!successCosts.has(rate)) addCost(costs, rate, cost);
+    const successCosts: TokensByBucket = new Map();
+    const failureCosts: TokensByBucket = new Map();
+    for (const branchOperation of operation.request.success) this.#addCosts(successCosts, branchOperation, caller);
+    for (const branchOperation of operation.request.failure) this.#addCosts(failureCosts, branchOperation, caller);
+    for (const [bucket, cost] of successCosts)
+      addCost(costs, bucket, Math.max(cost, failureCosts.get(bucket) ?? 0));
+    for (const [bucket, cost] of failureCosts) if (!successCosts.has(bucket)) addCost(costs, bucket, cost);
   }
 
-  #addPut(costs: CostByRate, key: Uint8Array, bytes: number, caller: Caller | undefined): void {
+  #addPutCosts(costs: TokensByBucket, key: Uint8Array, bytes: number, caller: Caller | undefined): void {
     const { view, access } = this.dependencies;
-    addCost(costs, this.#getOrCreateRate(caller && view.users.get(caller.user), "writeRate"), bytes);
+    addCost(costs, this.#getOrCreateBucket(caller && view.users.get(caller.user), "writeRate"), bytes);
     let prefixNode = view.prefixes.size === 0 ? undefined : view.prefixes.longestMatch(key);
     // A member will refuse a put without permission. So don't charge such a put to the prefix, or it would
     // use up the rate of the users who may write there.
     if (prefixNode === undefined || access()?.checkWrite(caller, { key, rangeEnd: undefined })) return;
     for (; prefixNode !== undefined; prefixNode = prefixNode.parent)
-      addCost(costs, this.#getOrCreateRate(prefixNode.value, "writeRate"), bytes);
+      addCost(costs, this.#getOrCreateBucket(prefixNode.value, "writeRate"), bytes);
   }
 
-  #tryCharge(costs: CostByRate): RequestFailure | undefined {
+  #tryCharge(costs: TokensByBucket): RequestFailure | undefined {
     const now = this.dependencies.clock.now();
-    let rateWithLongestWait: RateBucket | undefined;
-    for (const rate of costs.keys())
-      if (rate.waitMs(now) > (rateWithLongestWait?.waitMs(now) ?? 0)) rateWithLongestWait = rate;
-    if (rateWithLongestWait !== undefined) return rateWithLongestWait.refusal(now);
+    let bucketWithLongestWait: RateBucket | undefined;
+    for (const bucket of costs.keys())
+      if (bucket.waitMs(now) > (bucketWithLongestWait?.waitMs(now) ?? 0)) bucketWithLongestWait = bucket;
+    if (bucketWithLongestWait !== undefined) return bucketWithLongestWait.refusal(now);
     this.#charge(costs, now);
     return undefined;
   }
 
-  #charge(costs: CostByRate, now: number): void {
-    for (const [rate, cost] of costs) {
-      rate.charge(cost, now);
-      addCost(this.#unpublishedCosts, rate, cost);
+  #charge(costs: TokensByBucket, now: number): void {
+    for (const [bucket, cost] of costs) {
+      bucket.charge(cost, now);
+      addCost(this.#unpublishedCosts, bucket, cost);
     }
     this.#publishTimer ??= this.dependencies.clock.setTimer(PUBLISH_DELAY_MS, () => this.#publishUsage());
   }
@@ -182,17 +182,18 @@ export class RateQuotas {
   }
 }
 
-function rateId({ prefix, user }: QuotaSubject, name: RateName): string {
-  return user === "" ? `prefix ${binaryString(prefix)}` : `${name} ${user}`;
+function rateId({ prefix, user }: QuotaSubject, rateName: RateName): string {
+  return user === "" ? `prefix ${binaryString(prefix)}` : `${rateName} ${user}`;
 }
 
-function addCost(costs: CostByRate, rate: RateBucket | undefined, cost: number): void {
-  if (rate !== undefined) costs.set(rate, (costs.get(rate) ?? 0) + cost);
+function addCost(costs: TokensByBucket, bucket: RateBucket | undefined, cost: number): void {
+  if (bucket !== undefined) costs.set(bucket, (costs.get(bucket) ?? 0) + cost);
 }
 
 /** The token bucket for one rate of one prefix or user. It holds one second's worth of tokens. */
 class RateBucket {
   readonly #bucket: RateLimit;
+  /** The second of the clock that `#currentSecondUsage` counts. */
   #currentSecond = 0;
   #currentSecondUsage = 0;
   #previousSecondUsage = 0;
@@ -201,6 +202,7 @@ class RateBucket {
     readonly subject: QuotaSubject,
     readonly name: RateName,
     readonly limit: number,
+    /** When tokens were last taken, or else when the bucket was created. */
     private usedAt: number,
   ) {
     this.#bucket = new RateLimit({ burst: limit, perSecond: limit });
@@ -225,15 +227,13 @@ class RateBucket {
     this.usedAt = now;
   }
 
+  /** Returns the tokens that were taken in the last complete second. */
   lastSecond(now: number): number {
     this.#advanceTo(now);
     return this.#previousSecondUsage;
   }
 
-  /**
-   * Returns the failure for an exceeded rate. The usage in the failure is the number of tokens that are
-   * missing from the bucket: its capacity plus the overdraft.
-   */
+  /** Returns the failure for an exceeded rate. The failure reports a usage, which is the bucket's capacity plus the number of tokens by which the bucket is negative. */
   refusal(now: number): RequestFailure {
     const { subject, name, limit } = this;
     const waitMs = this.waitMs(now);

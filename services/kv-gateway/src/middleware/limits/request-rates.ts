@@ -11,14 +11,15 @@ import type { ActivityMeter } from "../metrics/activity-meter";
 import type { RateQuotas } from "./rate-quotas";
 
 export interface RequestRatesOptions {
-  /** Requests per second of each user. 0: no limit. */
+  /** The maximum requests per second of each user. 0 means no limit. */
   readonly userRequestRate: number;
-  /** Requests per second over each connection. 0: no limit. */
+  /** The maximum requests per second on each connection. 0 means no limit. */
   readonly connectionRequestRate: number;
 }
 
 export interface RequestRatesDependencies {
   readonly quotas: Pick<RateQuotas, "admitRequest">;
+  /** The request statistics, in which refused requests are counted. */
   readonly activity: Pick<ActivityMeter, "refused">;
 }
 
@@ -108,10 +109,7 @@ export class RequestRates {
   }
 }
 
-/**
- * Whether a transaction is a conditional delete, as Kubernetes and locks send it. It may read the key if the
- * condition fails.
- */
+/** True for a conditional delete, as Kubernetes and locks send it. The success branch of such a transaction only deletes. Its failure branch may also read single keys. */
 function isConditionalDelete(txn: TxnRequest | undefined): boolean {
   if (txn === undefined || txn.success.length === 0) return false;
   return (

@@ -2,6 +2,7 @@ import { setAlignedTimer, type Clock, type Timer } from "@quorate/base";
 import type { MemoryPressure } from "@quorate/memory";
 import type { LimitListener } from "./limit-counters";
 
+/** A client connection that is closed if the client stops reading its responses. */
 export interface ReaderConnection {
   once(event: "close", listener: () => void): unknown;
   destroy(): unknown;
@@ -9,6 +10,7 @@ export interface ReaderConnection {
 
 export interface SlowReadersDependencies {
   readonly memory: MemoryPressure;
+  /** The memory budget for large responses. `hasWaiting` is true while requests wait for a share of it. */
   readonly largeResponses: { readonly hasWaiting: boolean };
   readonly clock: Clock;
   readonly limitReached: LimitListener;
@@ -25,21 +27,18 @@ interface ReaderState {
   readonly connection: ReaderConnection;
   readonly backlog: Backlog;
   /**
-   * `bytes` and `sentBytes` are the connection's unsent and sent bytes at the last check. `stalledMs` is how
-   * long the client has read nothing. It is counted in check intervals, so a pause of this process doesn't
-   * add to it.
+   * `bytes` is the number of unsent bytes at the last check, and `sentBytes` the number of sent bytes.
+   * `stalledMs` is how long the client has read nothing. Each check adds a fixed interval to it, so a pause of this process doesn't count against the client.
    */
   bytes: number;
   sentBytes: number;
   stalledMs: number;
 }
 
-/**
- * The interval between checks for slow readers while memory is short or other responses wait for it.
- * Otherwise the interval is `IDLE_CHECK_MS`.
- */
-const CHECK_MS = 100;
-const IDLE_CHECK_MS = 500;
+/** The interval between checks for slow readers while memory is short, or while large responses wait for memory. */
+const LOW_MEMORY_CHECK_INTERVAL_MS = 100;
+/** The interval between checks for slow readers while there is enough memory. */
+const IDLE_CHECK_INTERVAL_MS = 500;
 /**
  * The minimum number of unsent bytes for a client to count as stalled. It is low because a stream stops
  * writing to the connection at about this many unsent bytes, and buffers the remainder itself.
@@ -51,11 +50,7 @@ const STALLED_BYTES_MIN = 8 * 1024;
  * second.
  */
 const SMALL_BACKLOG_BYTES = 512 * 1024;
-/**
- * How long a client may read nothing before it is disconnected, for a small and for a large backlog. `full`
- * applies while memory is critically low. `needed` applies while memory is short or other responses wait for
- * it.
- */
+/** How long a client may read nothing before it is disconnected. The timeouts under `full` apply while memory is critically low. Those under `needed` apply while memory is short, or while large responses wait for memory. `small` and `large` refer to the connection's backlog of unsent bytes. */
 const STALL_TIMEOUT_MS = { full: { small: 300, large: 1500 }, needed: { small: 5000, large: 3000 } };
 
 /**
@@ -65,6 +60,7 @@ const STALL_TIMEOUT_MS = { full: { small: 300, large: 1500 }, needed: { small: 5
 export class SlowReaders {
   readonly #readers = new Set<ReaderState>();
   #timer: Timer | undefined;
+  /** True if, at the last check, memory was short or large responses were waiting for memory. */
   #wasMemoryNeeded = false;
 
   constructor(private readonly dependencies: SlowReadersDependencies) {}
@@ -79,7 +75,7 @@ export class SlowReaders {
       this.#timer?.cancel();
       this.#timer = undefined;
     });
-    this.#timer ??= this.dependencies.clock.setTimer(CHECK_MS, this.#check);
+    this.#timer ??= this.dependencies.clock.setTimer(LOW_MEMORY_CHECK_INTERVAL_MS, this.#check);
   }
 
   /**
@@ -97,8 +93,8 @@ export class SlowReaders {
     const wasMemoryNeeded = this.#wasMemoryNeeded;
     this.#wasMemoryNeeded = memory.isUnderPressure || largeResponses.hasWaiting;
     this.#timer = this.#wasMemoryNeeded
-      ? clock.setTimer(CHECK_MS, this.#check)
-      : setAlignedTimer(clock, IDLE_CHECK_MS, this.#check);
+      ? clock.setTimer(LOW_MEMORY_CHECK_INTERVAL_MS, this.#check)
+      : setAlignedTimer(clock, IDLE_CHECK_INTERVAL_MS, this.#check);
     if (!this.#wasMemoryNeeded) return;
     const { small: smallBacklogTimeoutMs, large: largeBacklogTimeoutMs } = memory.isCritical
       ? STALL_TIMEOUT_MS.full
@@ -110,7 +106,7 @@ export class SlowReaders {
       const hasRead = unsentBytes < reader.bytes || sentBytes - reader.sentBytes >= STALLED_BYTES_MIN;
       const isStalled = wasMemoryNeeded && reader.bytes >= STALLED_BYTES_MIN && !hasRead;
       reader.sentBytes = sentBytes;
-      reader.stalledMs = isStalled ? reader.stalledMs + CHECK_MS : 0;
+      reader.stalledMs = isStalled ? reader.stalledMs + LOW_MEMORY_CHECK_INTERVAL_MS : 0;
       reader.bytes = unsentBytes;
       if (
         reader.stalledMs < (unsentBytes < SMALL_BACKLOG_BYTES ? smallBacklogTimeoutMs : largeBacklogTimeoutMs)

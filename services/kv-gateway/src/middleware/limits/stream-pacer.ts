@@ -8,9 +8,7 @@ import type { LimitListener } from "./limit-counters";
 
 const RANGE_STREAM_METHOD_NAME = "etcdserverpb.KV/RangeStream";
 
-/**
- * The rate at which all large streams together may send while memory is short: `bytes` per interval of `ms`.
- */
+/** While memory is short, all large streams together may send this many `bytes` in each interval of `ms` milliseconds. */
 const SEND_RATE_UNDER_PRESSURE = { bytes: 512 * 1024, ms: 10 };
 /**
  * The maximum number of `RangeStream` calls that run at once while memory is short. Each holds up to 2 MiB of
@@ -30,8 +28,9 @@ export class StreamPacer {
   /** The callbacks that resume the streams which have been paused until the next pacing interval. */
   readonly #resumeCallbacks = new Set<() => void>();
   #bytesSentInInterval = 0;
+  /** True while `#startWaitingRangeStreams` runs. It guards against re-entry. */
   #isStartingStreams = false;
-  #timer: Timer | undefined;
+  #nextIntervalTimer: Timer | undefined;
 
   constructor(
     private readonly memory: MemoryPressure,
@@ -47,16 +46,16 @@ export class StreamPacer {
   stream(name: string, method: StreamMethod): StreamMethod {
     if (findOperation(name)?.large !== "stream") return method;
     return (context, sink) => {
-      let ticket: Ticket<() => void> | undefined;
+      let queueTicket: Ticket<() => void> | undefined;
       const resume = (): void => call.drained();
       const onEnded = (): void => {
-        if (ticket !== undefined) this.#waitingRangeStreams.remove(ticket);
+        if (queueTicket !== undefined) this.#waitingRangeStreams.remove(queueTicket);
         this.#resumeCallbacks.delete(resume);
         if (this.#rangeStreams.delete(sink)) this.#startWaitingRangeStreams();
       };
       const call: StreamCall = method(context, this.#createPacedSink(sink, resume, onEnded));
       let hasRequest = false;
-      const receiveRange = (request: Uint8Array): void => {
+      const receiveRangeRequest = (request: Uint8Array): void => {
         if (hasRequest) return; // only the first request counts
         hasRequest = true;
         if (!this.memory.isUnderPressure) return call.receive(request);
@@ -64,12 +63,12 @@ export class StreamPacer {
           this.#rangeStreams.add(sink);
           call.receive(request);
         };
-        ticket = this.#waitingRangeStreams.push(flowOfCall(context), startRangeStream, 1);
+        queueTicket = this.#waitingRangeStreams.push(flowOfCall(context), startRangeStream, 1);
         if (this.#rangeStreams.size >= RANGE_STREAMS_MAX) this.limitReached("memory");
         this.#startWaitingRangeStreams();
       };
       return {
-        receive: name === RANGE_STREAM_METHOD_NAME ? receiveRange : (message) => call.receive(message),
+        receive: name === RANGE_STREAM_METHOD_NAME ? receiveRangeRequest : (message) => call.receive(message),
         endOfRequests: () => call.endOfRequests(),
         drained: () => {
           this.#resumeCallbacks.delete(resume);
@@ -91,10 +90,10 @@ export class StreamPacer {
   #createPacedSink(sink: StreamSink, resume: () => void, onEnded: () => void): StreamSink {
     const afterSend = (bytes: number, isClientReading: boolean): boolean => {
       this.memory.recordAllocation(bytes);
-      // The stream resumes when its client reads again.
+      // The client's connection is full. The stream resumes when the client reads again, so the pacing timer must not resume it.
       if (!isClientReading) this.#resumeCallbacks.delete(resume);
       if (!isClientReading || !this.memory.isUnderPressure) return isClientReading;
-      this.#timer ??= this.clock.setTimer(SEND_RATE_UNDER_PRESSURE.ms, () => this.#nextInterval());
+      this.#nextIntervalTimer ??= this.clock.setTimer(SEND_RATE_UNDER_PRESSURE.ms, () => this.#nextInterval());
       this.#bytesSentInInterval += bytes;
       if (this.#bytesSentInInterval <= SEND_RATE_UNDER_PRESSURE.bytes) return true;
       this.#resumeCallbacks.add(resume);
@@ -114,7 +113,7 @@ export class StreamPacer {
   }
 
   #nextInterval(): void {
-    this.#timer = undefined;
+    this.#nextIntervalTimer = undefined;
     this.#bytesSentInInterval = 0;
     for (const resume of this.#resumeCallbacks) {
       if (this.#bytesSentInInterval > SEND_RATE_UNDER_PRESSURE.bytes) break;

@@ -46,41 +46,42 @@ type Timestamped<T> = Omit<T, "secondsAgo"> & { readonly at: number };
 
 /** The request statistics of the current second. */
 class SecondStatistics {
+  /** The request counts for each ranking of the busiest connections, hosts, users, prefixes and so on. */
   readonly tallies = mapRankings(() => new Tally());
+  /** A latency histogram: the number of requests in each bucket. */
   readonly latencies = new Uint32Array(LATENCY_BUCKETS);
   requests = 0;
   writes = 0;
   failedWrites = 0;
+  /** The bytes of the requests and their responses. */
   bytes = 0;
+  /** The number of requests that didn't succeed. */
   failed = 0;
+  /** The sum of the latencies of all requests. */
   totalMs = 0;
   longestMs = 0;
   slowest: Timestamped<SlowRequest> | undefined;
 
+  /** The second of the clock that these statistics cover. */
   constructor(readonly at: number) {}
 }
 
-/**
- * Counts the clients' requests for each second. It needs no timer: a second is closed by the first request or
- * report in a later second.
- */
+/** Counts the clients' requests for each second. It needs no timer: the counts of a second are finalized when the first request or report of a later second arrives. */
 export class ActivityMeter implements CallListener {
-  /**
-   * Histograms of waiting times in seconds. `queue` is from a request's arrival until it is sent to a member,
-   * and `member` is from then until its response.
-   */
+  /** Histograms of waiting times, in seconds. `queue` measures the time from a request's arrival until it is sent to a member. `member` measures the time from sending until the response. */
   readonly waits = {
     queue: new Histogram(LATENCY_BUCKETS_SECONDS),
     member: new Histogram(LATENCY_BUCKETS_SECONDS),
   };
   /** The latencies of transactions, by etcd's request types. */
   readonly transactions = { Txn: new RequestDurations(), ReadonlyTxn: new RequestDurations() };
+  /** Counts the delayed and refused requests by client, user and prefix. */
   readonly slowed = new SlowedClients();
   readonly refusals = new RefusalSums(Date.now);
   readonly #totals = { prefixes: new NamedTotals(), users: new NamedTotals(), services: new NamedTotals() };
   readonly #prefixNames: PrefixNames;
   #currentSecond = new SecondStatistics(-Infinity);
-  /** The statistics of the completed seconds, newest first. The two lists below have the same order. */
+  /** The statistics of the completed seconds, newest first. `#rankingsBySecond` and `#slowRequests` are also newest first. */
   #completedSeconds: Timestamped<Second>[] = [];
   #rankingsBySecond: Timestamped<{ total: Load; rankings: Record<Ranking, NamedLoad[]> }>[] = [];
   #slowRequests: Timestamped<SlowRequest>[] = [];
@@ -110,29 +111,29 @@ export class ActivityMeter implements CallListener {
     const { address, service, startedAt } = call;
     if (address === undefined) return; // the gateway's own call, such as a health check
     const now = this.clock.now();
-    const second = this.#advanceToSecond(now);
+    const secondStatistics = this.#advanceToSecond(now);
     const latencyMs = now - startedAt;
     const writes = call.isWrite ? 1 : 0;
     const failedWrites = outcome?.kind === "ok" ? 0 : writes;
     const bytes =
       call.bytes.length + call.rewrittenBytes + (outcome?.kind === "ok" ? outcome.bytes.length : 0);
-    second.requests += 1;
-    second.writes += writes;
-    second.failedWrites += failedWrites;
-    second.bytes += bytes;
-    second.totalMs += latencyMs;
-    second.latencies[latencyBucketOf(latencyMs)]! += 1;
-    if (outcome?.kind !== "ok") second.failed += 1;
-    if (latencyMs > second.longestMs) {
-      second.longestMs = latencyMs;
-      if (latencyMs >= SLOW_REQUEST_MS) second.slowest = { ...describeSlowRequest(call, now), at: second.at };
+    secondStatistics.requests += 1;
+    secondStatistics.writes += writes;
+    secondStatistics.failedWrites += failedWrites;
+    secondStatistics.bytes += bytes;
+    secondStatistics.totalMs += latencyMs;
+    secondStatistics.latencies[latencyBucketOf(latencyMs)]! += 1;
+    if (outcome?.kind !== "ok") secondStatistics.failed += 1;
+    if (latencyMs > secondStatistics.longestMs) {
+      secondStatistics.longestMs = latencyMs;
+      if (latencyMs >= SLOW_REQUEST_MS) secondStatistics.slowest = { ...describeSlowRequest(call, now), at: secondStatistics.at };
     }
     if (call.kind === "txn")
       (call.isWrite ? this.transactions.Txn : this.transactions.ReadonlyTxn).observe(
         latencyMs / 1000,
         outcome?.kind === "ok",
       );
-    const { tallies } = second;
+    const { tallies } = secondStatistics;
     const connection = formatConnection(address, service);
     tallies.connections.add(connection, writes, failedWrites, bytes).key ??= keyOf(call);
     if (service !== undefined) tallies.services.add(service, writes, failedWrites, bytes);
@@ -145,10 +146,10 @@ export class ActivityMeter implements CallListener {
     this.waits.member.observe((now - sentAt) / 1000);
     const waitedMs = sentAt - startedAt >= DELAY_THRESHOLD_MS ? sentAt - startedAt : 0;
     if (outcome?.kind === "failed") this.refusals.add(outcome.failure);
-    const refusal = outcome?.kind === "failed" ? REFUSAL_CAUSE_BY_CODE[outcome.failure.code] : undefined;
-    if (waitedMs === 0 && refusal === undefined) return;
+    const refusalCause = outcome?.kind === "failed" ? REFUSAL_CAUSE_BY_CODE[outcome.failure.code] : undefined;
+    if (waitedMs === 0 && refusalCause === undefined) return;
     const names = { client: connection, user: userOf(call), prefix: this.#prefixNames.nameOf(call.key) };
-    this.slowed.add(second.at, names, waitedMs, refusal);
+    this.slowed.add(secondStatistics.at, names, waitedMs, refusalCause);
   }
 
   /** Counts a request that a rate limit refused before it was queued for a member. */
@@ -192,22 +193,22 @@ export class ActivityMeter implements CallListener {
     };
   }
 
-  /** Returns the totals since the start, for metrics. */
+  /** Returns the request totals of each prefix, user or service since the gateway started, for metrics. */
   totals(ranking: "prefixes" | "users" | "services"): NamedLoad[] {
     this.#advanceToSecond(this.clock.now());
     return this.#totals[ranking].all();
   }
 
   #advanceToSecond(nowMs: number): SecondStatistics {
-    const at = Math.floor(nowMs / 1000);
-    if (at === this.#currentSecond.at) return this.#currentSecond;
-    if (this.#currentSecond.requests > 0) this.#closeSecond(this.#currentSecond);
-    return (this.#currentSecond = new SecondStatistics(at));
+    const second = Math.floor(nowMs / 1000);
+    if (second === this.#currentSecond.at) return this.#currentSecond;
+    if (this.#currentSecond.requests > 0) this.#finalizeSecond(this.#currentSecond);
+    return (this.#currentSecond = new SecondStatistics(second));
   }
 
-  #closeSecond(finished: SecondStatistics): void {
+  #finalizeSecond(finishedSecond: SecondStatistics): void {
     const { at, tallies, requests, writes, failedWrites, bytes, failed, totalMs, longestMs, slowest } =
-      finished;
+      finishedSecond;
     const total = { requests, writes, failedWrites, bytes };
     const sortedLoads = mapRankings((ranking) => tallies[ranking].sorted());
     this.#totals.prefixes.add(at, sortedLoads.prefixes, total);
@@ -222,7 +223,7 @@ export class ActivityMeter implements CallListener {
       failedWrites,
       totalMs: roundToTenths(totalMs),
       longestMs: roundToTenths(longestMs),
-      latencies: trimLatencies(finished.latencies),
+      latencies: trimLatencies(finishedSecond.latencies),
     };
     this.#rankingsBySecond = [{ at, total, rankings }, ...this.#rankingsBySecond].slice(
       0,

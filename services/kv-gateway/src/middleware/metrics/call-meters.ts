@@ -14,10 +14,7 @@ import { RequestDurations, requestTypeOf } from "./request-durations";
 const GRPC_METRIC_NAMES = { prefix: "grpc_server", codeLabel: "grpc_code", showsAllCodes: true };
 const NATS_METRIC_NAMES = { prefix: "quorate_nats", codeLabel: "code", showsAllCodes: false };
 
-/**
- * The meters of a gateway, one for each method. HTTP/JSON calls count as gRPC calls, because etcd's JSON
- * gateway makes gRPC calls.
- */
+/** Holds a gateway's meters, one for each method. A meter counts and times calls. HTTP/JSON calls count as gRPC calls, because etcd's JSON gateway makes gRPC calls. */
 export class CallMeters {
   readonly #metersByRpc = new Map<string, CallMeter>();
   readonly #durationsByRequestType = new Map<string, RequestDurations>();
@@ -67,24 +64,24 @@ export class CallMeters {
   }
 
   /** Creates the meter of a NATS method. Call it only once for each method. */
-  createNatsMeter(service: string, method: string, rpc = ""): CallMeter {
-    return new CallMeter(NATS_METRIC_NAMES, { service, method }, this.#dependenciesOf(rpc));
+  createNatsMeter(service: string, method: string, rpcName = ""): CallMeter {
+    return new CallMeter(NATS_METRIC_NAMES, { service, method }, this.#dependenciesOf(rpcName));
   }
 
   /**
    * Returns the dependencies for a method's meter. As in etcd, the duration histogram of a request type is
    * registered only when that type is first called.
    */
-  #dependenciesOf(rpc: string): CallMeterDependencies {
-    const type = requestTypeOf(rpc);
-    if (type === undefined) return this.dependencies;
+  #dependenciesOf(rpcName: string): CallMeterDependencies {
+    const requestType = requestTypeOf(rpcName);
+    if (requestType === undefined) return this.dependencies;
     const getDurations = (): RequestDurations => {
-      if (!this.#durationsByRequestType.has(type))
+      if (!this.#durationsByRequestType.has(requestType))
         this.#durationsByRequestType.set(
-          type,
-          new RequestDurations().register(this.dependencies.registry, type),
+          requestType,
+          new RequestDurations().register(this.dependencies.registry, requestType),
         );
-      return this.#durationsByRequestType.get(type)!;
+      return this.#durationsByRequestType.get(requestType)!;
     };
     return { ...this.dependencies, durations: getDurations };
   }
@@ -102,7 +99,9 @@ function grpcTypeLabel({ requestStream, responseStream }: RpcSchema): string {
 
 /** The parts of the metric names that differ between gRPC and NATS. */
 export interface CallMetricNames {
+  /** The start of each metric's name, such as `grpc_server`. */
   readonly prefix: string;
+  /** The name of the label that holds the status code. */
   readonly codeLabel: string;
   /**
    * If true, a counter is exported for every status code from the start, so that Prometheus' `rate()` doesn't
@@ -114,7 +113,7 @@ export interface CallMetricNames {
 export interface CallMeterDependencies {
   readonly registry: MetricRegistry;
   readonly clock: Clock;
-  /** Returns the histograms for etcd's request durations. Set if etcd times this method, and called once. */
+  /** Returns this method's histograms in etcd's request duration metric. It is set only if etcd times this method. The meter calls it once. */
   readonly durations?: () => RequestDurations;
 }
 
@@ -181,18 +180,18 @@ export function metered(method: ApiMethod, meter: CallMeter): ApiMethod {
   return (request, context, done) => {
     const startedAt = meter.start();
     let isRunning = true;
-    const end = (code: number): void => {
+    const recordEnd = (code: number): void => {
       if (isRunning) meter.end(startedAt, code);
       isRunning = false;
     };
     const pendingCall = method(request, context, (outcome) => {
-      end(outcome.kind === "ok" ? GrpcCode.OK : toClientStatus(outcome.failure).code);
+      recordEnd(outcome.kind === "ok" ? GrpcCode.OK : toClientStatus(outcome.failure).code);
       done(outcome);
     });
     if (pendingCall === undefined) return undefined;
     return {
       abandon: () => {
-        end(GrpcCode.CANCELLED);
+        recordEnd(GrpcCode.CANCELLED);
         pendingCall.abandon();
       },
     };

@@ -3,7 +3,9 @@ import type { ApiMethod } from "../../call/api-method";
 import type { StreamMethod } from "../../call/stream-method";
 
 export interface MessageCounters {
+  /** The number of messages received from clients. */
   readonly received: Counter;
+  /** The number of messages sent to clients. */
   readonly sent: Counter;
   /** The byte counters, which all methods share. */
   readonly receivedBytes: Counter;
@@ -48,9 +50,9 @@ export function countedStream(method: StreamMethod, meter: MessageMeter): Stream
         return sink.send(response, followingBytes);
       },
       sendShared: (shared) => {
-        const { remaining: remainingBefore, takenBytes: takenBytesBefore } = shared;
+        const { remaining: remainingMessagesBefore, takenBytes: takenBytesBefore } = shared;
         const canSendMore = sink.sendShared(shared);
-        meter.sent(shared.takenBytes - takenBytesBefore, remainingBefore - shared.remaining);
+        meter.sent(shared.takenBytes - takenBytesBefore, remainingMessagesBefore - shared.remaining);
         return canSendMore;
       },
       pause: () => sink.pause(),

@@ -13,7 +13,9 @@ export const UNUSED_SECONDS = 3600;
  * the excess is counted under the name `(other)`.
  */
 export class NamedTotals {
+  /** For each name: its total load, and the last second in which it had a request. */
   readonly #totalsByName = new Map<string, { readonly load: Load; readonly second: number }>();
+  /** The total load of the names that exceeded the limit `NAMES_MAX`. */
   #otherTotal = sumLoads([]);
 
   /**

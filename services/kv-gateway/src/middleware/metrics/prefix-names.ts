@@ -10,9 +10,7 @@ export const NO_NAME = "(none)";
  * prefix `/registry/pods/`.
  */
 export class PrefixNames {
-  /**
-   * The last prefix. Its text is cached, because comparing the bytes is cheaper than building a new string.
-   */
+  /** The prefix of the previous key. Its text is cached in `#lastPrefixName`, because comparing the bytes is cheaper than building a new string. */
   #lastPrefixBytes = EMPTY_BYTES;
   #lastPrefixName = NO_NAME;
 
@@ -20,10 +18,10 @@ export class PrefixNames {
 
   nameOf(key: Uint8Array): string {
     const length = prefixLength(key, this.depth);
-    let isSame = length === this.#lastPrefixBytes.length;
-    for (let index = 0; isSame && index < length; index += 1)
-      isSame = key[index] === this.#lastPrefixBytes[index];
-    if (!isSame) {
+    let isSameAsLastPrefix = length === this.#lastPrefixBytes.length;
+    for (let index = 0; isSameAsLastPrefix && index < length; index += 1)
+      isSameAsLastPrefix = key[index] === this.#lastPrefixBytes[index];
+    if (!isSameAsLastPrefix) {
       this.#lastPrefixBytes = copyBytes(key.subarray(0, length));
       this.#lastPrefixName = length === 0 ? NO_NAME : keyText(this.#lastPrefixBytes);
     }

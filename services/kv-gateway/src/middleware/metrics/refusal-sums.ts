@@ -2,23 +2,24 @@ import { AGGREGATION_PERIOD_MS, type EventRecord } from "@quorate/inspection";
 import { quotaLimitText } from "@quorate/protocol";
 import type { RequestFailure } from "../../call/request-failure";
 
-/**
- * The maximum number of quotas whose refusals are counted separately in one period. Refusals by further
- * quotas are counted together.
- */
+/** The maximum number of quotas whose refusals are counted separately in one aggregation period of the event timeline. Refusals by further quotas are counted together. */
 export const SUMMED_QUOTAS_MAX = 10;
 const OTHER_QUOTAS_REASON = "other quotas are exceeded";
 
+/** The number of requests that were refused for one reason in one aggregation period. */
 interface RefusalSum {
+  /** The wall-clock time of the first refusal. */
   readonly time: number;
+  /** The wall-clock time of the latest refusal. */
   until: number;
   count: number;
+  /** The value of `count` when it was last reported. */
   reportedCount: number;
 }
 
-/** Counts the refused requests per quota and period, for the cluster's event timeline. */
+/** Counts the refused requests for the cluster's event timeline. There is one count for each quota and each period of `AGGREGATION_PERIOD_MS`. */
 export class RefusalSums {
-  #period = 0;
+  #currentPeriodNumber = 0;
   #sumsByReason = new Map<string, RefusalSum>();
   /** The final sums of the previous period. */
   #previousSums: (readonly [reason: string, sum: RefusalSum])[] = [];
@@ -30,8 +31,8 @@ export class RefusalSums {
     const exactReason = describeRefusal(failure);
     if (exactReason === undefined) return;
     const now = this.wallClock();
-    if (periodOf(now) !== this.#period) {
-      this.#period = periodOf(now);
+    if (periodOf(now) !== this.#currentPeriodNumber) {
+      this.#currentPeriodNumber = periodOf(now);
       this.#previousSums = [...this.#sumsByReason];
       this.#sumsByReason = new Map();
     }
@@ -45,11 +46,9 @@ export class RefusalSums {
   }
 
   /**
-   * Returns a timeline event for each refusal count that has grown since it was last reported. The same
-   * events are returned again until `markReported` is called.
+   * Returns a timeline event for each refusal count that has grown since it was last reported. The same events are returned again until `markReported` is called.
    *
-   * @param counterId Identifies this gateway's share of each count. It differs between gateways and between
-   *   restarts.
+   * @param counterId The key under which an event holds this gateway's count, beside the counts of other gateways. It differs between gateways and between restarts.
    */
   unreported(counterId: string): { readonly events: EventRecord[]; readonly markReported: () => void } {
     const changedSums = [...this.#previousSums, ...this.#sumsByReason]

@@ -1,10 +1,7 @@
 import { DISK_BUCKETS_SECONDS, Histogram } from "@quorate/base";
 import type { MetricRegistry } from "@quorate/telemetry";
 
-/**
- * Maps a method name to etcd's request type in the duration metric. Txn is missing: its type depends on
- * whether it only reads, which is known later, so `ActivityMeter` times transactions.
- */
+/** Maps a method name to etcd's request type in the duration metric. Txn is not listed, because the method name doesn't tell whether a transaction is read-only, which decides its type. `ActivityMeter` times transactions instead. */
 const REQUEST_TYPES = new Map([
   ...["Range", "Put", "DeleteRange", "LeaseGrant", "LeaseRevoke", "Alarm"].map(sameNameEntry),
   ...["Authenticate", "AuthEnable", "AuthDisable", "AuthStatus"].map(sameNameEntry),
@@ -19,7 +16,7 @@ const REQUEST_TYPES = new Map([
 
 /** The histograms of one request type in the metric `etcd_server_request_duration_seconds`. */
 export class RequestDurations {
-  // etcd uses the same buckets as for disk latencies.
+  // etcd uses its histogram buckets for disk latencies for this metric too.
   readonly #succeeded = new Histogram(DISK_BUCKETS_SECONDS);
   readonly #failed = new Histogram(DISK_BUCKETS_SECONDS);
 

@@ -9,13 +9,16 @@ import {
 import { NAMES_MAX, OTHER_NAME, UNUSED_SECONDS } from "./named-totals";
 import { NO_NAME } from "./prefix-names";
 
+/** What delayed or refused requests are grouped by: client, user or prefix. */
 type SlowedKind = Slowed["kind"];
+/** The mutable counts of delayed and refused requests for one name. `at` is the second of the last update. */
 type SlowedCounts = { -readonly [field in keyof Slowed]: Slowed[field] } & { at: number };
 
 /** Why a request was refused. */
 export type RefusalCause = "overloaded" | "overQuota";
 
-const KINDS = ["client", "user", "prefix"] as const;
+const SLOWED_KINDS = ["client", "user", "prefix"] as const;
+/** The maximum number of clients, users and prefixes that are counted in one second. */
 const NAMES_PER_SECOND_MAX = 1000;
 
 /** Counts the requests that were delayed or refused, by client, user and prefix, in bounded memory. */
@@ -40,15 +43,15 @@ export class SlowedClients {
     refusal?: RefusalCause,
   ): void {
     this.#advanceTo(second);
-    const count = (counts: SlowedCounts): void => {
+    const addRequestTo = (counts: SlowedCounts): void => {
       counts.at = second;
       counts.waitedMs += waitedMs;
       if (waitedMs > 0) counts.delayed += 1;
       if (refusal !== undefined) counts[refusal] += 1;
     };
-    for (const kind of KINDS) {
-      if (kind !== "client") count(this.#totalOf(kind, names[kind]));
-      if (names[kind] !== NO_NAME) count(this.#currentCounts(kind, names[kind]));
+    for (const kind of SLOWED_KINDS) {
+      if (kind !== "client") addRequestTo(this.#totalOf(kind, names[kind]));
+      if (names[kind] !== NO_NAME) addRequestTo(this.#currentCounts(kind, names[kind]));
     }
   }
 
@@ -77,9 +80,9 @@ export class SlowedClients {
     if (second === this.#currentSecond) return;
     if (this.#currentSecondCounts.size > 0) {
       const mostSlowed = [...this.#currentSecondCounts.values()].sort(compareThrottling).slice(0, NAMES_MAX);
-      const slowed = mostSlowed.map(({ at: _, ...each }) => ({
-        ...each,
-        waitedMs: Math.round(each.waitedMs),
+      const slowed = mostSlowed.map(({ at: _, ...counts }) => ({
+        ...counts,
+        waitedMs: Math.round(counts.waitedMs),
       }));
       this.#completedSeconds = [{ at: this.#currentSecond, slowed }, ...this.#completedSeconds].slice(
         0,

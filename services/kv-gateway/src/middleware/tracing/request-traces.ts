@@ -39,10 +39,7 @@ export class RequestTraces {
     };
   }
 
-  /**
-   * Wraps the batch method with tracing. Each call of a batch normally gets its own span when it runs. If the
-   * whole batch is refused, the calls never run, so this wrapper creates their spans.
-   */
+  /** Wraps the batch method with tracing. That method carries several calls in one request, and each call normally gets its own span when it runs. If the whole batch is refused, the calls never run, so this wrapper creates their spans. */
   batch(method: ApiMethod): ApiMethod {
     if (!this.tracer.enabled) return method;
     return (request, context, done) =>
@@ -55,8 +52,8 @@ export class RequestTraces {
   stream(name: string, method: StreamMethod): StreamMethod {
     if (!this.#isTraced(name)) return method;
     const operation = name === WATCH_OPERATION.method ? WATCH_OPERATION : operationOf(name);
-    const { streams } = DESCRIBED_OPERATIONS[name]!;
-    if (streams === "requests") return this.#traceEarlyFailure(operation, method);
+    const { streams: streamingMode } = DESCRIBED_OPERATIONS[name]!;
+    if (streamingMode === "requests") return this.#traceEarlyFailure(operation, method);
     return (context, sink) => {
       const span = this.#startSpan(operation, context);
       if (span === undefined) return method(context, sink);
@@ -72,7 +69,7 @@ export class RequestTraces {
         endOfRequests: () => stream.endOfRequests(),
         drained: () => stream.drained(),
         cancel: () => {
-          if (streams === "endlessly") span.end();
+          if (streamingMode === "endlessly") span.end();
           else span.endAsAbandoned();
           stream.cancel();
         },

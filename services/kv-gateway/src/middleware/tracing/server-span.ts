@@ -15,7 +15,9 @@ import { DESCRIBED_OPERATIONS } from "../audit/described-operations";
 import { formatAuditedKey } from "../audit/key-text";
 
 export interface TracingOptions {
+  /** The name of the cluster. */
   readonly cluster: string;
+  /** If true, a span records the key of its request. */
   readonly traceKeys: boolean;
 }
 
@@ -32,10 +34,7 @@ export interface TracedOperation {
  */
 const TOO_COSTLY_TO_DECODE: ReadonlySet<FailureCode> = new Set(["too-many-operations", "message-too-large"]);
 
-/**
- * The span of one sampled request, with the attributes of OpenTelemetry's conventions for RPC and databases.
- * A failure appears only by its code, because its text may quote a key or a value. No method throws.
- */
+/** The span of one sampled request. Its attributes follow OpenTelemetry's conventions for RPC and databases. The span records only the code of a failure, because the failure's text may quote a key or a value. No method of this class throws. */
 export class ServerSpan implements CallTrace {
   readonly context: TraceContext;
   readonly name: string;
@@ -59,10 +58,12 @@ export class ServerSpan implements CallTrace {
     if (client !== undefined) this.#describeClient(client);
   }
 
+  /** Records the user, once the caller has been identified. */
   identified(user: string): void {
     this.#setAttribute("user.name", user);
   }
 
+  /** Records the request's key in the span, if `traceKeys` is set. */
   received(request: Uint8Array): void {
     if (!this.options.traceKeys) return;
     const { keys, details } = this.#describe(request) ?? {};
@@ -102,12 +103,12 @@ export class ServerSpan implements CallTrace {
     this.#finish("CANCELLED", "caller-left");
   }
 
-  #finish(status: string | undefined, error?: string): void {
+  #finish(status: string | undefined, errorCode?: string): void {
     if (this.#isEnded) return;
     this.#setAttribute("rpc.status_code", status);
-    if (error !== undefined) {
+    if (errorCode !== undefined) {
       this.#setAttribute("db.response.status_code", status);
-      this.span.fail(error);
+      this.span.fail(errorCode);
     }
     this.#isEnded = true;
     this.span.end();
@@ -121,7 +122,7 @@ export class ServerSpan implements CallTrace {
   #describeClient({ protocol, address, service }: ClientOrigin): void {
     this.#setAttribute("rpc.system.name", protocol);
     this.#setAttribute("client.service.name", service);
-    if (protocol === "nats") return; // the broker doesn't reveal addresses
+    if (protocol === "nats") return; // the broker doesn't reveal the IP addresses of its clients
     const [, host, port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
     this.#setAttribute("client.address", host);
     this.#setAttribute("client.port", Number(port ?? 0));
