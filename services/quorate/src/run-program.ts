@@ -14,14 +14,12 @@ import { originalArgs } from "./terminal/arg-bytes";
 
 const FORCED_EXIT_DELAY_MS = 500;
 
+/** The subcommand that is being run. Error messages and exit codes depend on it. */
 let runningCommand: Command | undefined;
 
 type ProgramMaker = () => Command;
 
-/**
- * The behaviour that differs between `quorate`, `etcdctl` and `etcdutl`, depending on the name under which
- * the program was invoked.
- */
+/** The behaviour that differs between `quorate`, `etcdctl` and `etcdutl`. The name under which the program was invoked decides which conventions apply. */
 interface CliConventions {
   /** Rearranges the arguments into the order that the commands need. */
   readonly normalizeArgs: (args: readonly string[]) => readonly string[];
@@ -36,8 +34,7 @@ const QUORATE_CONVENTIONS: CliConventions = {
   normalizeArgs: (args) => normalizeEtcdctlArgs(toQuorateArgs(args, invokedName())),
   exitCodeForError: (error) => (error instanceof CommandError ? error.exitCode : 1),
   printsStatusCode: true,
-  // `quorate version` prints the build, while `--version` prints the bare version number, which scripts
-  // compare.
+  // `quorate version` prints the name of the exact build. `--version` prints only the version number, because scripts compare it.
   versionText: QUORATE_BUILD,
 };
 
@@ -109,8 +106,8 @@ export async function reportFailure(
 
 async function formatError(error: Error, printsStatusCode: boolean): Promise<string> {
   if (error instanceof QuorateError) {
-    const hint = error.outcome === "unknown" ? " (it may have happened all the same)" : "";
-    const text = `Error: ${printsStatusCode ? `${error.code}: ` : ""}${printable(error.message)}${hint}`;
+    const unknownOutcomeHint = error.outcome === "unknown" ? " (it may have happened all the same)" : "";
+    const text = `Error: ${printsStatusCode ? `${error.code}: ` : ""}${printable(error.message)}${unknownOutcomeHint}`;
     const flags = runningCommand?.opts<ConnectionFlags>() ?? {};
     const advice = needsDiagnosis(error)
       ? await diagnoseTimeout(flags).catch(() => undefined)

@@ -8,6 +8,7 @@ import { runService, SERVICES, type Service } from "./run-service";
 
 interface ServiceHelp {
   readonly description: string;
+  /** The service's option parser. Called with `--help`, it throws an error that lists the options. */
   readonly parse: (argv: readonly string[], env: Environment) => unknown;
 }
 

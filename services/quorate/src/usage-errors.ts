@@ -2,7 +2,7 @@ import { hideQuotedCredentials } from "@quorate/base";
 import type { Command } from "commander";
 import { commandName } from "./terminal/command-name";
 
-/** The replacements for etcdctl commands that `quorate` doesn't have. */
+/** For each etcdctl command that `quorate` doesn't have, a hint on what to use instead. */
 const REPLACEMENT_HINTS: Readonly<Record<string, string>> = {
   endpoint: "`quorate status` shows the member that answers, and `quorate member list` all members.",
   snapshot:
@@ -10,10 +10,7 @@ const REPLACEMENT_HINTS: Readonly<Record<string, string>> = {
   defrag: "Members free unused space by themselves.",
   "make-mirror": "`quorate export` and `quorate import` copy keys to another cluster.",
 };
-/**
- * The etcdctl commands that `quorate` lacks, but that work against a Quorate cluster when run through
- * etcdctl.
- */
+/** The etcdctl commands that `quorate` lacks, but that the `etcdctl` program can run against a Quorate cluster. */
 const COMMANDS_WORKING_VIA_ETCDCTL: readonly string[] = ["endpoint", "snapshot", "make-mirror"];
 
 /**
@@ -34,10 +31,7 @@ export function explainUsageErrors(
     explainUsageErrors(command, `${commandPath} ${command.name()}`, toExitCode);
 }
 
-/**
- * Rewrites an error message of commander in Quorate's style, and adds the replacement for an unknown etcdctl
- * command.
- */
+/** Rewrites an error message of the argument parser (commander) in Quorate's style. If the user has typed an etcdctl command that `quorate` lacks, adds a hint on what to use instead. */
 export function usageErrorText(text: string): string {
   const [, firstLetter = "", restOfMessage = "", suggestion = ""] =
     /^error: (.)([^\n]*)\n?\(?([^)]*)/.exec(text) ?? [];

@@ -25,10 +25,12 @@ import { readSmallFile } from "@quorate/files";
 import { becomeUser, type Owner } from "@quorate/member";
 import { cacheInstallation } from "./installation";
 
+/** The command-line flags whose values are file paths. */
 const FILE_FLAGS = [
   ...["cacert", "cert", "key", "encryptionKeyFile"],
   ...["brokerCredentials", "brokerTrustedCaFile", "brokerCertFile", "brokerKeyFile"],
 ];
+/** The environment variables whose values are file paths. */
 const FILE_VARIABLES = [
   ...["ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY", "QUORATE_BROKER_CREDENTIALS"],
   ...["QUORATE_BROKER_TRUSTED_CA_FILE", "QUORATE_BROKER_CERT_FILE", "QUORATE_BROKER_KEY_FILE"],
@@ -38,13 +40,13 @@ const FILE_VARIABLES = [
 /**
  * If the command runs as root, switches to the OS user `owner`.
  *
- * @param flags The command's flags. A path in the flags that `owner` can't read is replaced by the path of a
- *   readable copy. The same is done for paths in environment variables and in the administrator's directory.
+ * @param flags The command's flags. A path in the flags that `owner` can't read is replaced by the path of a readable copy. The same is done for paths in environment variables, and for the paths into the `admin/` directory that `quorate init` has written.
  */
 export async function becomeServiceUser(owner: Owner, flags: object = {}): Promise<void> {
   if (process.getuid?.() !== 0 || owner.uid === 0) return;
   const cachedAdminDirectory = cacheInstallation();
   const awsProfileFiles = { ...homeProfileFiles() };
+  /** Each pair is an object, and the names of its properties that may hold a file path. */
   const pathSources: readonly (readonly [object, readonly string[]])[] = [
     [flags, FILE_FLAGS],
     [process.env, FILE_VARIABLES],
@@ -53,7 +55,7 @@ export async function becomeServiceUser(owner: Owner, flags: object = {}): Promi
     [cachedAdminDirectory?.backups ?? {}, FILE_FLAGS],
     [cachedAdminDirectory?.backups.s3Files ?? {}, ["credentialsFile"]],
   ];
-  const files = pathSources.flatMap(([pathSource, names]) =>
+  const copiedFiles = pathSources.flatMap(([pathSource, names]) =>
     names.flatMap((name) => {
       const path: unknown = Reflect.get(pathSource, name);
       return typeof path === "string"
@@ -62,7 +64,7 @@ export async function becomeServiceUser(owner: Owner, flags: object = {}): Promi
     }),
   );
   await becomeUser(owner);
-  for (const { holder, name, given: path, copy } of files)
+  for (const { holder, name, given: path, copy } of copiedFiles)
     if (copy !== undefined && (copy.wasPipe || !isReadable(path))) Reflect.set(holder, name, copy.path);
   useHomeProfileFiles(awsProfileFiles);
 }

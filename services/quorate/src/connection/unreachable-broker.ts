@@ -7,17 +7,17 @@ import { devClusterCommand, displayPath } from "./hints";
 import type { ClusterAddress } from "./cluster-address";
 
 /** Returns the error for a failed connection to a broker, with advice. */
-export function brokerError(address: ClusterAddress, cause: unknown): CommandError {
+export function brokerError(clusterAddress: ClusterAddress, cause: unknown): CommandError {
   if (cause instanceof BrokerAccessError) return new CommandError(`${cause.message}.`, 2, { cause });
   const errorOptions = { cause };
   const { code } = cause as { code?: unknown };
   if (
     code === "broker-refused" &&
-    address.flags.brokerCredentials === undefined &&
-    !address.servers.includes("@")
+    clusterAddress.flags.brokerCredentials === undefined &&
+    !clusterAddress.servers.includes("@")
   )
     return new CommandError(
-      `The broker at ${hideCredentials(address.servers)} lets nobody in without a secret. Give --endpoints for a client address, ` +
+      `The broker at ${hideCredentials(clusterAddress.servers)} lets nobody in without a secret. Give --endpoints for a client address, ` +
         "--data-dir for a member on this machine, or --broker-credentials.",
       1,
       errorOptions,
@@ -29,12 +29,12 @@ export function brokerError(address: ClusterAddress, cause: unknown): CommandErr
     innerCause instanceof BrokerClosedError
   )
     return new CommandError(`${messageOf(cause)}.`, 1, errorOptions);
-  const shownServers = hideCredentials(address.servers);
-  if (address.isDevelopment)
-    return new CommandError(unreachableDevClusterMessage(address, shownServers), 1, errorOptions);
-  const servers = address.servers.split(",");
-  const isClientAddress = servers.some((url) => /:2379$/.test(url));
-  const advice = isClientAddress
+  const shownServers = hideCredentials(clusterAddress.servers);
+  if (clusterAddress.isDevelopment)
+    return new CommandError(unreachableDevClusterMessage(clusterAddress, shownServers), 1, errorOptions);
+  const servers = clusterAddress.servers.split(",");
+  const hasEtcdClientPort = servers.some((url) => /:2379$/.test(url));
+  const advice = hasEtcdClientPort
     ? "Port 2379 is usually a client address: give it with --endpoints."
     : "Start the broker, or correct --nats-url. To reach a member at its client address, give --endpoints HOST:2379.";
   return new CommandError(
@@ -46,11 +46,11 @@ export function brokerError(address: ClusterAddress, cause: unknown): CommandErr
 
 function unreachableDevClusterMessage({ flags }: ClusterAddress, shownServers: string): string {
   const dataDir = resolve(flags.dataDir ?? DATA_DIR_DEFAULT);
-  const file = readClusterFile(dataDir);
+  const clusterFile = readClusterFile(dataDir);
   const clusterDescription = `the development cluster in ${displayPath(dataDir)}`;
-  if (file?.supervisor === undefined)
+  if (clusterFile?.supervisor === undefined)
     return `Cannot reach ${clusterDescription}: it is stopped. Start it with \`${devClusterCommand(dataDir, "dev")}\`, or name another cluster: --endpoints HOST:2379, or --nats-url.`;
-  const broker = file.processes.find(({ service }) => service === "nats-server");
+  const broker = clusterFile.processes.find(({ service }) => service === "nats-server");
   const remedy =
     broker === undefined
       ? "Start it again."
@@ -58,6 +58,7 @@ function unreachableDevClusterMessage({ flags }: ClusterAddress, shownServers: s
   return `Cannot reach ${clusterDescription}: its broker doesn't answer at ${shownServers}. ${remedy}`;
 }
 
+/** Returns the error's cause as text to append to a message, or "" if the error has no cause. */
 function causeSuffix({ cause }: Error): string {
   if (cause === undefined) return "";
   const { code } = cause as { code?: unknown };

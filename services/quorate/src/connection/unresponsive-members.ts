@@ -14,9 +14,9 @@ export async function findUnresponsiveMembers(
 ): Promise<string[] | "all" | undefined> {
   const overview = await client.inspection.overview(options).catch(() => undefined);
   if (overview === undefined) return undefined;
-  const names = overview.members.filter(({ state }) => state === undefined).map(({ name }) => name);
-  if (names.length === overview.members.length) return "all";
-  return names.length === 0 ? undefined : names;
+  const unresponsiveNames = overview.members.filter(({ state }) => state === undefined).map(({ name }) => name);
+  if (unresponsiveNames.length === overview.members.length) return "all";
+  return unresponsiveNames.length === 0 ? undefined : unresponsiveNames;
 }
 
 /**

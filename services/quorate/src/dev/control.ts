@@ -25,7 +25,7 @@ export interface ControlResponse {
   readonly ok: boolean;
   /** Text for the user. */
   readonly message: string;
-  /** True if the message is an error that the cluster returned. */
+  /** True if `message` is an error of the cluster, which the supervisor only passes on. */
   readonly isRelayed?: boolean;
 }
 
@@ -53,28 +53,28 @@ export function controlPath(dataDir: string): string {
  *
  * @throws {CommandError} Another supervisor uses the socket.
  */
-export async function serveControl(path: string, handle: ControlRequestHandler): Promise<AsyncDisposable> {
+export async function serveControl(socketPath: string, handle: ControlRequestHandler): Promise<AsyncDisposable> {
   // A killed supervisor leaves its socket file behind. Remove the file if nothing accepts connections on it.
-  if (!(await isSupervisorRunning(path))) rmSync(path, { force: true });
+  if (!(await isSupervisorRunning(socketPath))) rmSync(socketPath, { force: true });
   const server = createServer((socket) => serveControlConnection(socket, handle));
   await new Promise<void>((resolve, reject) => {
     server.once("error", (cause) => {
       const isInUse = "code" in cause && cause.code === "EADDRINUSE";
       const message = isInUse
         ? "Another supervisor has just started here."
-        : `Cannot listen on ${path}: ${cause.message}.`;
+        : `Cannot listen on ${socketPath}: ${cause.message}.`;
       reject(new CommandError(message, 1, { cause }));
     });
-    server.listen(path, resolve);
+    server.listen(socketPath, resolve);
   });
-  chmodSync(path, 0o600); // restrict access, because any user who can connect can stop the cluster
+  chmodSync(socketPath, 0o600); // restrict access, because any user who can connect can stop the cluster
   return { [Symbol.asyncDispose]: () => new Promise((resolve) => void server.close(() => resolve())) };
 }
 
 /** Returns whether a supervisor listens on the socket. */
-export function isSupervisorRunning(path: string): Promise<boolean> {
+export function isSupervisorRunning(socketPath: string): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = connect(path);
+    const socket = connect(socketPath);
     socket.once("connect", () => {
       socket.destroy();
       resolve(true);
@@ -88,9 +88,9 @@ export function isSupervisorRunning(path: string): Promise<boolean> {
  *
  * @throws {CommandError} No supervisor listens, or it closed the connection without a response.
  */
-export function requestSupervisor(path: string, request: ControlRequest): Promise<ControlResponse> {
+export function requestSupervisor(socketPath: string, request: ControlRequest): Promise<ControlResponse> {
   return new Promise((resolve, reject) => {
-    const socket = connect(path, () => socket.write(`${JSON.stringify(request)}\n`));
+    const socket = connect(socketPath, () => socket.write(`${JSON.stringify(request)}\n`));
     let responseText = "";
     socket.setEncoding("utf8");
     socket.on("data", (chunk: string) => {

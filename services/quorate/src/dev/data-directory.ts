@@ -14,9 +14,9 @@ import {
 } from "./topology";
 
 export interface DataDirectoryOptions extends RequestedTopology {
-  /** Absolute path. */
+  /** The absolute path of the cluster's data directory. */
   readonly dataDir: string;
-  /** Deletes the contents first, if `quorate dev` made the directory. */
+  /** If true, the directory is emptied first (`--fresh`). Only a directory that `quorate dev` has created is emptied. */
   readonly fresh: boolean;
 }
 
@@ -74,13 +74,13 @@ export function writeTopology(dataDir: string, topology: Topology): void {
 function wipeDataDirectory(dataDir: string): void {
   if (!existsSync(dataDir)) return;
   if (!statSync(dataDir).isDirectory()) throw new CommandError(`--data-dir ${dataDir} is not a directory.`);
-  const names = listDataDirectory(dataDir);
-  if (names.length > 0 && !names.includes("topology.json")) {
+  const fileNames = listDataDirectory(dataDir);
+  if (fileNames.length > 0 && !fileNames.includes("topology.json")) {
     throw new CommandError(
       `${dataDir} was not made by \`quorate dev\`, so --fresh does not delete its files. Choose another --data-dir.`,
     );
   }
-  for (const name of names) rmSync(join(dataDir, name), { recursive: true, force: true });
+  for (const name of fileNames) rmSync(join(dataDir, name), { recursive: true, force: true });
 }
 
 function checkNoUnrelatedFiles(dataDir: string): void {

@@ -12,6 +12,7 @@ import { toDevFlagNames, type DevOptions } from "./dev-options";
  */
 export interface StartReport {
   readonly kind: "ready" | "failed";
+  /** For "ready", the summary of the cluster to print. For "failed", the error message. */
   readonly text: string;
 }
 
@@ -41,7 +42,7 @@ export async function runDetached(options: DevOptions): Promise<string> {
     value === undefined ? [] : [toDevFlagNames(`--${flag}`), `${value}`],
   );
   if (options.openBroker) flags.push("--open-broker");
-  const child = spawn(process.execPath, [process.argv[1] ?? "", "dev", "--supervised", ...flags], {
+  const supervisorProcess = spawn(process.execPath, [process.argv[1] ?? "", "dev", "--supervised", ...flags], {
     detached: true,
     stdio: ["ignore", logDescriptor, logDescriptor, "ipc"],
   });
@@ -49,16 +50,16 @@ export async function runDetached(options: DevOptions): Promise<string> {
   // Ctrl-C reaches only this process, not the detached supervisor. Pass the signal on, so that no
   // half-started cluster stays behind.
   let isInterrupted = false;
-  const interrupt = (): void => {
+  const interruptStart = (): void => {
     isInterrupted = true;
-    child.kill("SIGTERM");
+    supervisorProcess.kill("SIGTERM");
   };
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, interrupt);
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, interruptStart);
 
   const pendingStartReport = new Promise<StartReport>((resolve) => {
-    child.once("message", (message) => resolve(message as StartReport));
-    child.once("error", (error) => resolve({ kind: "failed", text: error.message }));
-    child.once("exit", () => resolve({ kind: "failed", text: `The supervisor ended. See ${logPath}.` }));
+    supervisorProcess.once("message", (message) => resolve(message as StartReport));
+    supervisorProcess.once("error", (error) => resolve({ kind: "failed", text: error.message }));
+    supervisorProcess.once("exit", () => resolve({ kind: "failed", text: `The supervisor ended. See ${logPath}.` }));
   });
   const report = await withProgress(
     (seconds) => printIfTerminal(`Still starting after ${seconds} s ...`),
@@ -67,12 +68,12 @@ export async function runDetached(options: DevOptions): Promise<string> {
   // The supervisor may have reported "ready" just before the signal reached it. The supervisor still stops,
   // so the start counts as interrupted.
   if (report.kind === "failed" || isInterrupted) {
-    if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
+    if (supervisorProcess.exitCode === null && supervisorProcess.signalCode === null) await once(supervisorProcess, "exit");
     throw new CommandError(isInterrupted ? "The start was interrupted. No process is left." : report.text);
   }
-  child.removeAllListeners();
-  if (child.connected) child.disconnect();
-  child.unref();
+  supervisorProcess.removeAllListeners();
+  if (supervisorProcess.connected) supervisorProcess.disconnect();
+  supervisorProcess.unref();
   return report.text;
 }
 

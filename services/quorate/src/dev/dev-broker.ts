@@ -29,7 +29,7 @@ export interface DevBroker extends Disposable {
  * Writes the broker's configuration, and starts the NATS proxy through which applications connect to the
  * broker.
  *
- * @param ports Reserves the broker's own port until the broker starts and listens on it.
+ * @param ports Chooses a port for the broker, and keeps that port reserved until the broker listens on it.
  */
 export async function prepareDevBroker(
   options: DevBrokerOptions,
@@ -41,29 +41,29 @@ export async function prepareDevBroker(
     return { url, [Symbol.dispose]: () => undefined };
   }
   const brokerUrl = localNatsUrl(await ports.choose("127.0.0.1", []));
-  const credentials = serviceCredentialsPath(dataDir);
-  const serviceKey = keepOrWriteCredentials(credentials);
+  const credentialsPath = serviceCredentialsPath(dataDir);
+  const servicePublicKey = keepOrWriteCredentials(credentialsPath);
   // The proxy lets an application connect to the development broker with the same login that it uses in
   // production.
   const proxy = new NatsProxy(
-    { url, brokerUrl, tls: undefined, sharesInboxes: false, onlyKey: serviceKey },
+    { url, brokerUrl, tls: undefined, sharesInboxes: false, onlyKey: servicePublicKey },
     { logger: SILENT_LOGGER },
   );
-  writeBrokerConfig(dataDir, brokerUrl, formatDevelopmentUsers(cluster, serviceKey, proxy.password));
+  writeBrokerConfig(dataDir, brokerUrl, formatDevelopmentUsers(cluster, servicePublicKey, proxy.password));
   await proxy.listen().catch((cause: unknown) => {
     throw new CommandError(messageOf(cause), 1, { cause });
   });
-  return { url: brokerUrl, credentials, [Symbol.dispose]: () => proxy.close() };
+  return { url: brokerUrl, credentials: credentialsPath, [Symbol.dispose]: () => proxy.close() };
 }
 
-function writeBrokerConfig(dataDir: string, listenUrl: string, users?: string): void {
+function writeBrokerConfig(dataDir: string, listenUrl: string, usersConfig?: string): void {
   const path = brokerConfigPath(dataDir);
   mkdirSync(dirname(path), { recursive: true });
   // Remove the old file, because writing to an existing file wouldn't change its permissions.
   rmSync(path, { force: true });
   writeFileSync(
     path,
-    brokerConfig({ name: DEVELOPMENT_BROKER, listenUrl, users, filesMax: openFilesMax() }),
+    brokerConfig({ name: DEVELOPMENT_BROKER, listenUrl, users: usersConfig, filesMax: openFilesMax() }),
     {
       mode: 0o600,
     },

@@ -72,8 +72,8 @@ export async function devCommand(flags: DevFlags): Promise<void> {
 function warnOfUnknownVariables(): void {
   const parsers = [parseNodeOptions, parseGatewayOptions, parseFanoutOptions, parseAgentOptions];
   const knownVariables = parsers.flatMap(({ variables }) => variables);
-  for (const text of variableWarnings(unknownVariables(process.env, knownVariables)))
-    console.error(`Warning: ${text}.`);
+  for (const warning of variableWarnings(unknownVariables(process.env, knownVariables)))
+    console.error(`Warning: ${warning}.`);
 }
 
 /**
@@ -148,16 +148,16 @@ async function supervise(
   natsServerPath: string | undefined,
   isBackgroundSupervisor: boolean,
 ): Promise<void> {
-  const { cluster, dataDir, clientUrls, openBroker: isOpen } = options;
-  using ports = new PortReservations();
-  await checkClientUrls(clientUrls, (host, port) => ports.tryReserve(host, port));
-  const { brokerPort = await ports.choose("127.0.0.1", NATS_PORTS) } = options;
+  const { cluster, dataDir, clientUrls, openBroker: isBrokerOpenToAll } = options;
+  using portReservations = new PortReservations();
+  await checkClientUrls(clientUrls, (host, port) => portReservations.tryReserve(host, port));
+  const { brokerPort = await portReservations.choose("127.0.0.1", NATS_PORTS) } = options;
   const natsUrl = options.natsUrl ?? `nats://127.0.0.1:${brokerPort}`;
-  using ownBroker =
+  using ownDevBroker =
     natsServerPath === undefined
       ? undefined
-      : await prepareDevBroker({ cluster, dataDir, url: natsUrl, isOpen }, ports);
-  const broker = ownBroker ?? { url: natsUrl };
+      : await prepareDevBroker({ cluster, dataDir, url: natsUrl, isOpen: isBrokerOpenToAll }, portReservations);
+  const broker = ownDevBroker ?? { url: natsUrl };
   const planCurrentProcesses = (): ProcessPlan[] =>
     planProcesses({
       ...options,
@@ -171,21 +171,21 @@ async function supervise(
       servicesDir: resolve(dirname(require.main!.filename), "../.."),
     });
   const nameWidth = maxOf(planCurrentProcesses().map(({ name }) => name.length));
-  const color = process.stdout.isTTY === true && process.env.NO_COLOR === undefined;
+  const usesColor = process.stdout.isTTY === true && process.env.NO_COLOR === undefined;
 
   const supervisor = new Supervisor(
     { cluster, dataDir, natsUrl, brokerUrl: broker.url, clientUrls, plan: planCurrentProcesses },
     {
       showLine: (name, line) => {
         if (!options.logs) return; // without --logs, the line goes only to the process's log file
-        const rendered = renderLogLine(name, line, { color, nameWidth });
+        const rendered = renderLogLine(name, line, { color: usesColor, nameWidth });
         if (rendered !== undefined) console.log(rendered);
       },
       report: (message) => console.log(`quorate: ${message}`),
       onReady: (processes) => {
-        ports[Symbol.dispose]();
+        portReservations[Symbol.dispose]();
         const hasEtcdctl = findProgram("etcdctl") !== undefined;
-        const text = formatReadySummary({
+        const readySummary = formatReadySummary({
           cluster,
           dataDir,
           clientUrls,
@@ -194,8 +194,8 @@ async function supervise(
           hasEtcdctl,
           hasWitness: "witness" in options.nodeFlags,
         });
-        if (isBackgroundSupervisor) reportStart({ kind: "ready", text });
-        else console.log(`\n${text}\n`);
+        if (isBackgroundSupervisor) reportStart({ kind: "ready", text: readySummary });
+        else console.log(`\n${readySummary}\n`);
       },
     },
   );

@@ -10,9 +10,11 @@ import { wholeNumber } from "../terminal/whole-number";
 
 /** The flags of `quorate dev`, before they are parsed and validated. */
 export interface DevFlags {
+  /** The number of members. */
   readonly members?: string;
   readonly gateways?: string;
   readonly fanouts?: string;
+  /** How many applied log entries a member keeps for members that lag. */
   readonly logKeepEntries?: string;
   readonly eventSubjects?: string;
   readonly eventPrefixes?: string;
@@ -20,27 +22,37 @@ export interface DevFlags {
   readonly dataDir?: string;
   readonly natsUrl?: string;
   readonly brokerPort?: string;
+  /** True if every client may use every NATS subject of the broker. */
   readonly openBroker?: boolean;
   readonly cluster?: string;
   readonly quotaBackendBytes?: string;
+  /** How the NOSPACE alarm ends: "auto" or "manual". */
   readonly alarmClear?: string;
   readonly autoCompactionMode?: string;
   readonly autoCompactionRetention?: string;
+  /** "on" or "off": whether a member with lost or corrupt data replaces itself. `true` if the flag has no value. */
   readonly autoHeal?: string | true;
   readonly ballastBytes?: string;
   readonly memoryLimit?: string;
+  /** How often the members' hashes are compared. */
   readonly corruptCheckTime?: string;
+  /** The time in which a member reads all its data once, to find corruption. */
   readonly scrubInterval?: string;
+  /** The address of the witness. `true` if the flag has no value: the witness is then a directory in `--data-dir`. */
   readonly witness?: string | true;
   readonly backupTarget?: string;
   readonly backupSchedule?: string;
+  /** True to empty the data directory first. */
   readonly fresh?: boolean;
+  /** True to run the cluster in the background. */
   readonly detach?: boolean;
+  /** True to show the log lines of all processes in the terminal. */
   readonly logs?: boolean;
   /** True if this process is the background supervisor that `--detach` started. */
   readonly supervised?: boolean;
 }
 
+/** Whether each change of a key is also published as a plain NATS message. */
 export type EventSubjects = "on" | "off";
 
 /** Options of the cluster's backup agent. */
@@ -86,12 +98,15 @@ export interface DevOptions {
    * "dev".
    */
   readonly cluster: string | undefined;
+  /** Whether a member with lost or corrupt data replaces itself. */
   readonly autoHeal: boolean;
   /** Further flags for every raft-node. */
   readonly nodeFlags: Readonly<Record<string, string>>;
   /** The options of the backup agent, or `undefined` if the cluster runs no backup agent. */
   readonly backups: BackupPlan | undefined;
+  /** Whether the data directory is emptied first. */
   readonly fresh: boolean;
+  /** Whether the cluster runs in the background. */
   readonly detach: boolean;
   /** Whether the terminal shows the log lines of all processes. */
   readonly logs: boolean;
@@ -177,9 +192,9 @@ function parseAutoHeal({ autoHeal = true }: DevFlags): boolean {
  */
 function parseNodeFlags(flags: DevFlags): Record<string, string> {
   const { alarmClear, autoCompactionMode, autoCompactionRetention } = flags;
-  // `quorate dev` defaults to the compaction mode "space", but keeps etcd's default mode in two cases. As in
-  // etcd, a retention without a mode means "periodic". And `--alarm-clear manual` is meant for trying out how
-  // etcd behaves with a full store.
+  // `quorate dev` defaults to the compaction mode "space", except in two cases in which etcd's default mode applies:
+  // - A retention is given without a mode. That means "periodic", as in etcd.
+  // - `--alarm-clear manual` is given. That flag is meant for trying out how etcd behaves with a full store.
   const usesEtcdCompactionDefault = autoCompactionRetention !== undefined || alarmClear === "manual";
   const nodeFlags = Object.entries({
     "quota-backend-bytes": flags.quotaBackendBytes,

@@ -12,6 +12,7 @@ import { devClusterCommand } from "../connection/hints";
 import { stopOrphans } from "./orphans";
 import { processTable } from "./summary";
 
+/** The help texts of the `quorate dev` subcommands that act on one process. */
 const PROCESS_COMMAND_DESCRIPTIONS = {
   kill: "kill a process, like a crash; it is not restarted",
   pause: "pause a process, like a host that hangs",
@@ -83,7 +84,7 @@ export function devProgram(): Command {
     .action(devCommand);
 
   for (const [name, description] of Object.entries(PROCESS_COMMAND_DESCRIPTIONS)) {
-    subcommand(dev, name, description)
+    addSubcommand(dev, name, description)
       .argument("<name>", "n1, gateway1, broker1, ...")
       .action((processName: string, flags: DevFlags) =>
         sendAndPrint(flags, {
@@ -96,11 +97,11 @@ export function devProgram(): Command {
     .command("add")
     .description("add a member; it starts as a learner and votes once it has caught up")
     .option("--learner", "don't promote the learner");
-  withDataDir(addMemberCommand).action(async (flags: DevFlags & { learner?: boolean }) => {
+  addDataDirOption(addMemberCommand).action(async (flags: DevFlags & { learner?: boolean }) => {
     const credentials = await resolveCredentials({}, process.env);
     await sendAndPrint(flags, { command: "add", learner: flags.learner ?? false, credentials });
   });
-  subcommand(dev, "remove", "remove a member, and delete its data")
+  addSubcommand(dev, "remove", "remove a member, and delete its data")
     .argument("<name>", "n1, ...")
     .action(async (name: string, flags: DevFlags) => {
       await sendAndPrint(flags, {
@@ -109,24 +110,24 @@ export function devProgram(): Command {
         credentials: await resolveCredentials({}, process.env),
       });
     });
-  subcommand(dev, "stop", "stop the whole cluster").action((flags: DevFlags) =>
+  addSubcommand(dev, "stop", "stop the whole cluster").action((flags: DevFlags) =>
     sendAndPrint(flags, { command: "stop" }),
   );
-  subcommand(dev, "status", "list the processes").action(async (flags: DevFlags) => {
+  addSubcommand(dev, "status", "list the processes").action(async (flags: DevFlags) => {
     console.log(await formatDevStatus(resolveDataDir(flags)));
   });
   return dev;
 }
 
-function subcommand(dev: Command, name: string, description: string): Command {
-  return withDataDir(dev.command(name).description(description));
+function addSubcommand(parentCommand: Command, name: string, description: string): Command {
+  return addDataDirOption(parentCommand.command(name).description(description));
 }
 
 async function sendAndPrint(flags: DevFlags, request: ControlRequest): Promise<void> {
   console.log(await sendControlRequest(resolveDataDir(flags), request));
 }
 
-function withDataDir(command: Command): Command {
+function addDataDirOption(command: Command): Command {
   return command.option("--data-dir <dir>", `the cluster's data directory (${DATA_DIR_DEFAULT})`);
 }
 
@@ -168,7 +169,7 @@ async function sendControlRequest(dataDir: string, request: ControlRequest): Pro
  */
 async function formatDevStatus(dataDir: string): Promise<string> {
   await sendControlRequest(dataDir, { command: "status" });
-  const file = readClusterFile(dataDir);
-  if (file === undefined) throw new CommandError(`Cannot read ${dataDir}/cluster.json.`);
-  return `Cluster "${file.cluster}", broker ${hideCredentials(file.natsUrl)}\n${processTable(file.processes)}`;
+  const clusterFile = readClusterFile(dataDir);
+  if (clusterFile === undefined) throw new CommandError(`Cannot read ${dataDir}/cluster.json.`);
+  return `Cluster "${clusterFile.cluster}", broker ${hideCredentials(clusterFile.natsUrl)}\n${processTable(clusterFile.processes)}`;
 }

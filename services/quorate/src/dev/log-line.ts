@@ -4,6 +4,7 @@ import { printable } from "@quorate/base";
 import { truncateText } from "@quorate/inspection";
 
 export interface LogLineOptions {
+  /** Whether the log level is printed in color. */
   readonly color: boolean;
   /** Column width of the process names. */
   readonly nameWidth: number;
@@ -33,6 +34,7 @@ const LEVEL_COLORS = {
   error: "red",
   fatal: "red",
 } as const;
+/** Maps nats-server's abbreviations of log levels to the level names. */
 const NATS_LEVELS: Readonly<Record<string, LogLevel>> = {
   INF: "info",
   WRN: "warn",
@@ -49,7 +51,7 @@ const NATS_LEVELS: Readonly<Record<string, LogLevel>> = {
  * @returns `undefined` for lines that aren't shown in the terminal: empty lines, and the broker's info and
  *   debug lines.
  */
-export function renderLogLine(name: string, line: string, options: LogLineOptions): string | undefined {
+export function renderLogLine(processName: string, line: string, options: LogLineOptions): string | undefined {
   if (line.trim() === "") return undefined;
   const brokerRecord = parseNatsRecord(line);
   if (brokerRecord !== undefined && (brokerRecord.level === "info" || brokerRecord.level === "debug"))
@@ -62,7 +64,7 @@ export function renderLogLine(name: string, line: string, options: LogLineOption
       ? styleText(LEVEL_COLORS[record.level], level, { validateStream: false })
       : level;
   const time = record.time === undefined ? " ".repeat(12) : timeOfDay(record.time);
-  return `${time} ${name.padEnd(options.nameWidth)} ${coloredLevel} ${printable(record.message)}`;
+  return `${time} ${processName.padEnd(options.nameWidth)} ${coloredLevel} ${printable(record.message)}`;
 }
 
 function parseServiceRecord(line: string): LogRecord | undefined {
@@ -101,8 +103,8 @@ function errorText(error: unknown): string {
   return `error=${JSON.stringify((error as Partial<Error>).message ?? error)}`;
 }
 
-function timeOfDay(time: number): string {
-  const date = new Date(time);
+function timeOfDay(epochMs: number): string {
+  const date = new Date(epochMs);
   const twoDigits = (value: number): string => String(value).padStart(2, "0");
   const hoursMinutesSeconds = [date.getHours(), date.getMinutes(), date.getSeconds()]
     .map(twoDigits)

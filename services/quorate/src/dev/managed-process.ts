@@ -21,6 +21,7 @@ export interface ManagedProcessDependencies {
  * serving until an operator intervenes), or that it was removed from the cluster.
  */
 const NO_RESTART_EXIT_CODES: readonly (number | null)[] = [74, 77];
+/** How long a process may take to exit after SIGTERM before it is killed. */
 const STOP_GRACE_MS = 5_000;
 
 /**
@@ -33,9 +34,10 @@ export class ManagedProcess {
   readonly #restartPolicy = new RestartPolicy();
   /** The command line with which the process was last started. `plan` may have changed since then. */
   #command: readonly string[] = [];
+  /** Only for a broker process: detects that the broker hangs, and has it replaced. */
   #watchdog: BrokerWatchdog | undefined;
 
-  /** @param plan How to start the process. A replaced plan takes effect at the next start. */
+  /** @param plan How to start the process. If this property is changed, the new plan takes effect at the next start. */
   constructor(
     public plan: ProcessPlan,
     private readonly dependencies: ManagedProcessDependencies,
@@ -92,7 +94,7 @@ export class ManagedProcess {
     this.#command = [command, ...args];
     // The child processes don't inherit the metrics address, because they can't all listen on one port. The
     // gateways serve the metrics of the whole cluster.
-    const { QUORATE_LISTEN_METRICS_URLS: _shared, ...inheritedEnv } = process.env;
+    const { QUORATE_LISTEN_METRICS_URLS: _metricsUrls, ...inheritedEnv } = process.env;
     const env = service === "nats-server" ? brokerEnvironment() : inheritedEnv;
     let memberId = currentMemberId?.();
     const onOutputLine = (line: string): void => {
@@ -113,12 +115,12 @@ export class ManagedProcess {
   #onExit({ code, reason: exitReason }: Exit): number | undefined {
     const { report, startHint } = this.dependencies;
     const exitText = `${this.plan.name} ended (${exitReason})`;
-    const decision = this.#restartPolicy.exited(performance.now());
-    if (decision.kind === "give-up" || NO_RESTART_EXIT_CODES.includes(code))
+    const restartDecision = this.#restartPolicy.exited(performance.now());
+    if (restartDecision.kind === "give-up" || NO_RESTART_EXIT_CODES.includes(code))
       return void report(
         `${exitText} and is not started again. See ${this.log.path}, then run \`${startHint}\`.`,
       );
-    report(`${exitText}: starting it again in ${decision.delayMs} ms.`);
-    return decision.delayMs;
+    report(`${exitText}: starting it again in ${restartDecision.delayMs} ms.`);
+    return restartDecision.delayMs;
   }
 }

@@ -11,6 +11,7 @@ export interface MemberChangeOptions {
   readonly cluster: string;
   readonly natsUrl: string;
   readonly dataDir: string;
+  /** The login of the user who changes the membership, if authentication is on. */
   readonly credentials: Credentials | undefined;
 }
 

@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { pause } from "@quorate/base";
 import type { ClusterFile, ClusterProcess } from "../connection/cluster-file";
 
+/** How long an orphaned process may take to exit after SIGTERM before it is killed. */
 const STOP_GRACE_MS = 5_000;
 const POLL_INTERVAL_MS = 50;
 
@@ -13,8 +14,8 @@ const POLL_INTERVAL_MS = 50;
  *
  * @returns The names of the stopped processes.
  */
-export async function stopOrphans(file: ClusterFile | undefined): Promise<string[]> {
-  const orphans = (file?.processes ?? []).filter(isAlive);
+export async function stopOrphans(clusterFile: ClusterFile | undefined): Promise<string[]> {
+  const orphans = (clusterFile?.processes ?? []).filter(isAlive);
   for (const { pid } of orphans) sendSignal(pid, "SIGTERM");
   for (const { pid } of orphans) sendSignal(pid, "SIGCONT");
   for (let waitedMs = 0; orphans.some(isAlive) && waitedMs < STOP_GRACE_MS; waitedMs += POLL_INTERVAL_MS)

@@ -11,11 +11,12 @@ const RECENT_LINES_MAX = 20;
 export class ProcessLog {
   readonly path: string;
   readonly #recentLines: string[] = [];
-  #file: WriteStream | undefined;
+  #fileStream: WriteStream | undefined;
 
   constructor(
     dataDir: string,
     private readonly name: string,
+    /** Shows a line in the terminal. `name` is the name of the process. */
     private readonly show: (name: string, line: string) => void,
   ) {
     this.path = join(dataDir, "logs", `${name}.log`);
@@ -27,14 +28,14 @@ export class ProcessLog {
   }
 
   close(): Promise<void> {
-    const file = this.#file;
-    this.#file = undefined;
+    const file = this.#fileStream;
+    this.#fileStream = undefined;
     return file === undefined ? Promise.resolve() : new Promise((resolve) => void file.end(resolve));
   }
 
   write(line: string): void {
-    this.#file ??= this.#open();
-    this.#file.write(`${line}\n`);
+    this.#fileStream ??= this.#open();
+    this.#fileStream.write(`${line}\n`);
     this.#recentLines.push(line);
     if (this.#recentLines.length > RECENT_LINES_MAX) this.#recentLines.shift();
     this.show(this.name, line);

@@ -13,15 +13,19 @@ import { initialCluster, currentMembers, type Topology, type TopologyMember } fr
 export interface ProcessPlan {
   readonly service: ServiceName;
   readonly name: string;
+  /** The path of the program to run. */
   readonly command: string;
   readonly args: readonly string[];
+  /** Only for a raft-node: the member's original id, in hexadecimal. */
   readonly memberId?: string;
   /**
    * Returns the member's current id. That is `memberId`, unless the member has lost its data and rejoined
    * under a new id (auto-heal).
    */
   readonly currentMemberId?: () => string;
+  /** Only for a gateway: the URL on which it serves clients. */
   readonly clientUrl?: string;
+  /** Only for the broker: the NATS URL to which applications connect. */
   readonly url?: string;
 }
 
@@ -30,6 +34,7 @@ export interface PlanOptions extends Pick<
   "dataDir" | "clientUrls" | "fanouts" | "nodeFlags" | "eventSubjects" | "eventPrefixes" | "backups"
 > {
   readonly topology: Topology;
+  /** Whether a member with lost or corrupt data replaces itself. */
   readonly autoHeal?: boolean;
   /** Address of the broker for applications. */
   readonly natsUrl: string;
@@ -48,24 +53,24 @@ export interface PlanOptions extends Pick<
 /** Returns the plans of all processes of a development cluster, in the order in which they are started. */
 export function planProcesses(options: PlanOptions): ProcessPlan[] {
   const { topology, clientUrls } = options;
-  const broker = options.natsServer === undefined ? [] : [planBroker(options, options.natsServer)];
+  const brokerPlans = options.natsServer === undefined ? [] : [planBroker(options, options.natsServer)];
   const homeMembersByGateway = clientUrls.map((_, index) => homeMemberOf(topology, index));
-  const nodes = currentMembers(topology).map((member) => {
+  const nodePlans = currentMembers(topology).map((member) => {
     const gatewayUrls = clientUrls.filter((_, index) => homeMembersByGateway[index]?.name === member.name);
     return planNode(options, member, gatewayUrls);
   });
   // With several gateways, each gateway reports the status of one fixed member (its home member), as each
   // etcd endpoint does. A single gateway reports the status of whichever member responds.
   const assignsHomeMembers = clientUrls.length > 1;
-  const gateways = clientUrls.map((clientUrl, index) => {
+  const gatewayPlans = clientUrls.map((clientUrl, index) => {
     const homeMemberId = assignsHomeMembers ? homeMembersByGateway[index]?.memberId : undefined;
     return planGateway(options, `gateway${index + 1}`, clientUrl, homeMemberId);
   });
-  const fanouts = Array.from({ length: options.fanouts }, (_, index) =>
+  const fanoutPlans = Array.from({ length: options.fanouts }, (_, index) =>
     planFanout(options, `fanout${index + 1}`),
   );
-  const agents = options.backups === undefined ? [] : [planAgent(options, options.backups)];
-  return [...broker, ...nodes, ...fanouts, ...gateways, ...agents];
+  const backupAgentPlans = options.backups === undefined ? [] : [planBackupAgent(options, options.backups)];
+  return [...brokerPlans, ...nodePlans, ...fanoutPlans, ...gatewayPlans, ...backupAgentPlans];
 }
 
 /**
@@ -119,7 +124,7 @@ function planGateway(
   options: PlanOptions,
   name: string,
   clientUrl: string,
-  homeMember: string | undefined,
+  homeMemberId: string | undefined,
 ): ProcessPlan {
   const flags: Record<string, string> = {
     "listen-client-urls": clientUrl,
@@ -127,7 +132,7 @@ function planGateway(
     // A development cluster has no load balancer that needs time to notice the shutdown.
     "shutdown-delay-ms": "0",
   };
-  if (homeMember !== undefined) flags["home-member"] = homeMember;
+  if (homeMemberId !== undefined) flags["home-member"] = homeMemberId;
   return { ...planService(options, "kv-gateway", name, flags), clientUrl };
 }
 
@@ -139,7 +144,7 @@ function planFanout(options: PlanOptions, name: string): ProcessPlan {
   });
 }
 
-function planAgent(options: PlanOptions, { target, schedule }: BackupPlan): ProcessPlan {
+function planBackupAgent(options: PlanOptions, { target, schedule }: BackupPlan): ProcessPlan {
   const flags = schedule === undefined ? { target } : { target, "incremental-schedule": schedule };
   return planService(options, "backup-agent", "backups1", flags);
 }

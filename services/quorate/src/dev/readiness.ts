@@ -31,8 +31,8 @@ export async function waitUntilReady(
   const deadline = performance.now() + READY_TIMEOUT_MS;
   let lastFailure: string | undefined;
   while (performance.now() < deadline) {
-    const reason = getAbortReason(lastFailure);
-    if (reason !== undefined) throw new CommandError(reason.split("\n"));
+    const abortReason = getAbortReason(lastFailure);
+    if (abortReason !== undefined) throw new CommandError(abortReason.split("\n"));
     try {
       await checkReady(options);
       return;
@@ -68,7 +68,7 @@ async function checkReady({ cluster, natsUrl, clientUrls }: ReadinessOptions): P
 /**
  * Makes a test write, and returns the client URLs of all members.
  *
- * @returns `undefined` if the cluster requires a login, which also shows that it has a quorum.
+ * @returns `undefined` if the cluster refuses the request for lack of a login. Such a refusal also shows that the cluster has a quorum.
  */
 async function testWriteAndListUrls(client: QuorateClient): Promise<readonly string[] | undefined> {
   try {

@@ -19,6 +19,7 @@ export interface SummaryOptions {
   readonly dataDir: string;
   readonly clientUrls: readonly string[];
   readonly processes: readonly ClusterProcess[];
+  /** True if the cluster runs in the background (`--detach`). */
   readonly detached: boolean;
   readonly hasWitness?: boolean;
   /** Whether `etcdctl` is installed on this machine. */

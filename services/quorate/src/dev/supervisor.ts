@@ -30,19 +30,21 @@ export interface SupervisorOptions {
 export interface SupervisorDependencies {
   /** Prints a line of a process's output. */
   readonly showLine: (name: string, line: string) => void;
+  /** Prints a message for the user. */
   readonly report: (message: string) => void;
   /** Called when the cluster has become ready, that is, after a test write has succeeded. */
   readonly onReady: (processes: readonly ClusterProcess[]) => void;
 }
 
 const BROKER_START_TIMEOUT_MS = 10_000;
+/** How often the supervisor checks whether the starting broker listens. */
 const BROKER_POLL_MS = 50;
 /**
  * How long a removed member may take to exit by itself before it is killed. The other members may still need
  * its vote during that time.
  */
 const REMOVED_MEMBER_GRACE_MS = 10_000;
-/** Each service is stopped before those that it depends on. */
+/** The order in which the services are stopped. Each service is stopped before the services that it depends on. */
 const STOP_ORDER = ["backup-agent", "kv-gateway", "watch-fanout", "raft-node", "nats-server"] as const;
 
 /**
@@ -71,7 +73,7 @@ export class Supervisor {
    * @throws {CommandError} The cluster did not become ready. No process is left running.
    */
   async run(): Promise<void> {
-    await using _control = await serveControl(controlPath(this.options.dataDir), (request) =>
+    await using _controlServer = await serveControl(controlPath(this.options.dataDir), (request) =>
       this.#handleControlRequest(request),
     );
     try {
@@ -95,7 +97,7 @@ export class Supervisor {
     await this.#startAll();
     await waitUntilReady(this.options, (lastFailure) => {
       if (lastFailure !== undefined) this.#notReadyReason = lastFailure;
-      return this.#startFailure();
+      return this.#startFailureReason();
     });
   }
 
@@ -124,7 +126,7 @@ export class Supervisor {
     const { host, port } = parseHostAndPort(this.options.brokerUrl);
     const deadline = performance.now() + BROKER_START_TIMEOUT_MS;
     while (!(await acceptsConnections(host, port, 500))) {
-      const reason = this.#startFailure();
+      const reason = this.#startFailureReason();
       if (reason !== undefined) throw new CommandError(reason.split("\n"));
       if (performance.now() > deadline) {
         throw new CommandError(
@@ -188,7 +190,7 @@ export class Supervisor {
     const newPlans = this.options.plan().filter(({ name }) => this.#findProcess(name) === undefined);
     const newProcesses = newPlans.map((plan) => this.#createManagedProcess(plan));
     this.#processes = [...this.#processes, ...newProcesses];
-    for (const managed of newProcesses) managed.start();
+    for (const newProcess of newProcesses) newProcess.start();
   }
 
   /** Stops the process of a removed member, and restarts the gateways that reported that member's status. */
@@ -198,10 +200,10 @@ export class Supervisor {
     await removedProcess?.log.close();
     this.#processes = this.#processes.filter((managed) => managed !== removedProcess);
     const gateways = this.#processes.filter(({ plan }) => plan.service === "kv-gateway");
-    const oldArgs = gateways.map(({ plan }) => plan.args.join());
+    const oldGatewayArgs = gateways.map(({ plan }) => plan.args.join());
     this.#refreshProcessPlans();
     for (const [index, gateway] of gateways.entries()) {
-      if (gateway.plan.args.join() === oldArgs[index] || gateway.process.status !== "running") continue;
+      if (gateway.plan.args.join() === oldGatewayArgs[index] || gateway.process.status !== "running") continue;
       await gateway.process.kill();
       gateway.start();
     }
@@ -209,7 +211,7 @@ export class Supervisor {
   }
 
   /** Returns the reason why the cluster can no longer become ready, or `undefined` if it still can. */
-  #startFailure(): string | undefined {
+  #startFailureReason(): string | undefined {
     if (this.#isStopping) return "It was stopped before it was ready.";
     const failedProcess = this.#processes.find((managed) => managed.process.status === "failed");
     if (failedProcess === undefined) return undefined;
@@ -220,8 +222,8 @@ export class Supervisor {
   async #stopAll(): Promise<void> {
     this.#isStopping = true;
     for (const service of STOP_ORDER) {
-      const group = this.#processes.filter((managed) => managed.plan.service === service);
-      await Promise.all(group.map((managed) => managed.stop()));
+      const serviceProcesses = this.#processes.filter((managed) => managed.plan.service === service);
+      await Promise.all(serviceProcesses.map((managed) => managed.stop()));
     }
     this.#hasStopped = true;
     this.#writeClusterFile();

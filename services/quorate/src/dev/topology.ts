@@ -11,6 +11,7 @@ import { CLUSTER_DEFAULT } from "../connection/cluster-file";
  * directory.
  */
 export interface Topology {
+  /** The cluster's name. */
   readonly cluster: string;
   readonly clusterId: string;
   /** All members. Removed members stay in the list, so that no name is used twice. */
@@ -32,6 +33,7 @@ export interface TopologyMember {
   readonly removed?: true;
 }
 
+/** The cluster name and member count that the flags ask for. `undefined` if the flag isn't given. */
 export interface RequestedTopology {
   readonly cluster: string | undefined;
   readonly members: number | undefined;
@@ -42,15 +44,15 @@ export const MEMBERS_DEFAULT = 3;
 /**
  * Returns the topology of a new cluster.
  *
- * @param randomId Returns a new 64-bit id that is not 0.
+ * @param generateId Returns a new 64-bit id that is not 0.
  */
-export function newTopology(requested: RequestedTopology, randomId = randomNonZeroId): Topology {
+export function newTopology(requested: RequestedTopology, generateId = randomNonZeroId): Topology {
   return {
     cluster: requested.cluster ?? CLUSTER_DEFAULT,
-    clusterId: hexId(randomId()),
+    clusterId: hexId(generateId()),
     members: Array.from({ length: requested.members ?? MEMBERS_DEFAULT }, (_, index) => ({
       name: `n${index + 1}`,
-      memberId: hexId(randomId()),
+      memberId: hexId(generateId()),
     })),
     initialized: false,
   };
@@ -79,6 +81,7 @@ export function checkMatchesTopology(
   }
 }
 
+/** The format number and schema of `topology.json`. */
 export const TOPOLOGY_JSON: JsonFormat<Topology> = {
   format: 1,
   schema: z.object({
@@ -130,6 +133,7 @@ export function withMember(topology: Topology, member: { name: string; memberId:
   return { ...topology, members: [...topology.members, { ...member, joined: true }] };
 }
 
+/** Returns the topology with the named member marked as removed. */
 export function withoutMember(topology: Topology, name: string): Topology {
   const members = topology.members.map((member) =>
     member.name === name ? { ...member, removed: true as const } : member,

@@ -7,10 +7,12 @@ export interface EndpointFlags {
   readonly cert?: string;
   readonly key?: string;
   readonly insecureSkipTlsVerify?: boolean;
+  /** "true" or "false". With "false", addresses without a scheme use TLS. */
   readonly insecureTransport?: string;
   readonly dialTimeout?: string;
   readonly commandTimeout?: string;
   readonly maxRequestBytes?: string;
+  /** The size limit for a response. */
   readonly maxRecvBytes?: string;
 }
 

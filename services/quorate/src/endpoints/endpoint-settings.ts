@@ -9,12 +9,14 @@ import type { EndpointFlags } from "./endpoint-flags";
 export interface EndpointSettings {
   readonly addresses: readonly GrpcAddress[];
   readonly dialTimeoutMs: number;
+  /** The size limits for one gRPC request and one gRPC response. */
   readonly bytesMax: MessageLimits;
-  /** `undefined` if no address has TLS. */
+  /** Opens TLS connections. `undefined` if no address uses TLS. */
   readonly tls: TlsDialer | undefined;
 }
 
 const DEFAULT_DIAL_TIMEOUT = "2s";
+/** The names of the flags that give the TLS files, for error messages. */
 const TLS_FLAGS = { cert: "--cert", key: "--key", trustedCa: "--cacert" };
 
 /** etcdctl's environment variables. A flag takes precedence over its variable. */
@@ -35,10 +37,10 @@ const ETCDCTL_VARIABLES = {
  * @throws {CommandError} A boolean variable is neither true nor false.
  */
 export function withEtcdctlVariables(flags: EndpointFlags, env: NodeJS.ProcessEnv): EndpointFlags {
-  const fromEnv = Object.entries(ETCDCTL_VARIABLES).flatMap(([flag, variable]) =>
+  const flagEntriesFromEnv = Object.entries(ETCDCTL_VARIABLES).flatMap(([flag, variable]) =>
     env[variable] ? [[flag, env[variable]] as const] : [],
   );
-  const { insecureSkipTlsVerify, ...stringFlags } = Object.fromEntries(fromEnv);
+  const { insecureSkipTlsVerify, ...stringFlags } = Object.fromEntries(flagEntriesFromEnv);
   const skipsVerification = parseBooleanFlag(
     ETCDCTL_VARIABLES.insecureSkipTlsVerify,
     insecureSkipTlsVerify ?? "false",
@@ -57,7 +59,7 @@ export function endpointSettings(flags: EndpointFlags & { readonly endpoints: st
   const hasTlsFiles = cacert !== undefined || cert !== undefined;
   const usesTls = hasTlsFiles || !parseBooleanFlag("--insecure-transport", insecureTransport);
   const addresses = parseEndpoints(endpoints, usesTls);
-  const files = { cert, key, trustedCa: cacert, flags: TLS_FLAGS };
+  const tlsFiles = { cert, key, trustedCa: cacert, flags: TLS_FLAGS };
   const expectedPeer = insecureSkipTlsVerify ? "anybody" : "server";
   return {
     addresses,
@@ -68,7 +70,7 @@ export function endpointSettings(flags: EndpointFlags & { readonly endpoints: st
     },
     tls:
       hasTlsFiles || addresses.some(({ isTls }) => isTls)
-        ? createDialer({ files, expects: expectedPeer })
+        ? createDialer({ files: tlsFiles, expects: expectedPeer })
         : undefined,
   };
 }
@@ -112,20 +114,19 @@ const UNIX_SOCKET_PATTERN = /^unix(s?):(?:\/\/)?(.+)$/;
  * @param usesTls Whether addresses without a scheme use TLS.
  * @throws {CommandError} An address is invalid.
  */
-export function parseEndpoints(list: string, usesTls: boolean): GrpcAddress[] {
+export function parseEndpoints(endpointList: string, usesTls: boolean): GrpcAddress[] {
   // Skip empty entries, because a script that builds the list in a loop leaves a comma at one end.
-  const parts = list.split(",").flatMap((part) => part.trim() || []);
-  return (parts.length === 0 ? [list] : parts).map((part) => parseEndpoint(part, usesTls, list));
+  const parts = endpointList.split(",").flatMap((part) => part.trim() || []);
+  return (parts.length === 0 ? [endpointList] : parts).map((part) => parseEndpoint(part, usesTls, endpointList));
 }
 
-function parseEndpoint(text: string, usesTls: boolean, list: string): GrpcAddress {
+function parseEndpoint(text: string, usesTls: boolean, wholeEndpointList: string): GrpcAddress {
   const [, tlsSuffix, path] = UNIX_SOCKET_PATTERN.exec(text) ?? [];
   if (path !== undefined) return { text, isTls: tlsSuffix === "s" || usesTls, target: { path } };
   const [, scheme, host, port] = HOST_AND_PORT_PATTERN.exec(text) ?? [];
   if (host === undefined || !(Number(port) > 0 && Number(port) < 65_536)) {
-    // A password may contain a comma, so `text` may contain only a fragment of the password, which couldn't
-    // be hidden. So if the list contains credentials, show the whole list with the password hidden.
-    const redactedAddress = hideCredentials(list.includes("@") ? list : text);
+    // The list is split at commas, and a password may contain a comma. `text` may then hold a fragment of the password, which `hideCredentials` can't recognize. So if the list contains credentials, show the whole list with the password hidden.
+    const redactedAddress = hideCredentials(wholeEndpointList.includes("@") ? wholeEndpointList : text);
     throw usageError(
       `--endpoints "${redactedAddress}" is not an address such as 127.0.0.1:2379 or https://HOST:2379.`,
     );

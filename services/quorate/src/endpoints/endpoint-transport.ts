@@ -28,6 +28,7 @@ const FAILOVER_CODES: ReadonlySet<number> = new Set([GrpcCode.UNAVAILABLE, GrpcC
 const LEADER_NOT_IN_ENDPOINTS_MESSAGE =
   "none of --endpoints is the leader's: name all members, as `quorate members` lists them";
 
+/** The result of a gRPC call. `wasNotSent` is true if the server has certainly not processed the call, so that even a write may be retried. */
 type CallResult = BatchCallResult & { readonly wasNotSent?: boolean };
 
 /**
@@ -73,34 +74,34 @@ export class EndpointTransport implements EndpointConnection {
         ),
       );
     }
-    const path = grpcPathOf(operationName);
-    const result = await this.#call(path, payload, options);
+    const grpcPath = grpcPathOf(operationName);
+    const result = await this.#call(grpcPath, payload, options);
     const mustFindLeader = operation === "maintenance.moveleader" && isNotLeader(result);
-    return toRequestResult(mustFindLeader ? await this.#callLeader(path, payload, options) : result);
+    return toRequestResult(mustFindLeader ? await this.#callLeader(grpcPath, payload, options) : result);
   }
 
-  async #call(path: string, request: Uint8Array, options: CallOptions, mayRetry = true): Promise<CallResult> {
+  async #call(grpcPath: string, request: Uint8Array, options: CallOptions, mayRetry = true): Promise<CallResult> {
     let connection: GrpcConnection;
     try {
       connection = await this.pool.connection();
     } catch (error) {
       return failedCallResult(GrpcCode.UNAVAILABLE, messageOf(error), false);
     }
-    const result = await this.#callOnConnection(connection, path, request, options);
+    const result = await this.#callOnConnection(connection, grpcPath, request, options);
     if (!result.ok && FAILOVER_CODES.has(result.code)) this.pool.failOver(connection);
-    return result.wasNotSent === true && mayRetry ? await this.#call(path, request, options, false) : result;
+    return result.wasNotSent === true && mayRetry ? await this.#call(grpcPath, request, options, false) : result;
   }
 
   /**
    * Sends a call to each endpoint in turn, until the leader accepts it. etcd's members accept some requests,
    * such as MoveLeader, only if they are the leader.
    */
-  async #callLeader(path: string, request: Uint8Array, options: CallOptions): Promise<CallResult> {
+  async #callLeader(grpcPath: string, request: Uint8Array, options: CallOptions): Promise<CallResult> {
     for (const address of this.pool.addresses) {
       const connection = await this.pool.open(address).catch(() => undefined);
       if (connection === undefined) continue;
       using ownedConnection = connection;
-      const result = await this.#callOnConnection(ownedConnection, path, request, options);
+      const result = await this.#callOnConnection(ownedConnection, grpcPath, request, options);
       if (!isNotLeader(result)) return result;
     }
     return {
@@ -111,12 +112,12 @@ export class EndpointTransport implements EndpointConnection {
 
   #callOnConnection(
     connection: GrpcConnection,
-    path: string,
+    grpcPath: string,
     request: Uint8Array,
     options: CallOptions,
   ): Promise<CallResult> {
     return new Promise((resolve) => {
-      connection.call(path, request, options, (status, bytes) => {
+      connection.call(grpcPath, request, options, (status, bytes) => {
         this.lastResponse = bytes ?? EMPTY_BYTES;
         resolve(toCallResult(status, bytes));
       });

@@ -33,20 +33,20 @@ import {
   UNFILTERED_ADVICE,
 } from "./progress-fallback";
 
+/** The number that identifies a watcher within its stream. It is also the watch id that is sent to the server. */
 type WatcherNumber = ReturnType<WatchStream["create"]>;
 type WatcherSpec = Parameters<WatchStream["create"]>[0] & { readonly progressNotify?: boolean };
 export type Revision = Parameters<WatchStream["create"]>[1];
+/** One notification for the listener: a watcher's events, its progress, its creation, or the compaction of its start revision. */
 type WatchItem = Parameters<WatchListener["receive"]>[0][number];
 export type WatchResponse = ReturnType<typeof etcdserverpb.WatchResponse.decode>;
 
 export interface EndpointWatchListener extends Omit<WatchListener, "receive" | "restored"> {
   /** If true, the watch switches to another endpoint (if there is one) when its member has no leader. */
   readonly needsLeader?: boolean;
+  /** Called with the events and other notifications of each response. */
   readonly receive?: WatchListener["receive"];
-  /**
-   * An alternative to `receive`, for a listener that needs the server's raw responses. `delivery` is the
-   * response's sequence number, which the listener passes to `consumed`.
-   */
+  /** An alternative to `receive`, for a listener that needs the server's raw responses. `delivery` is the response's sequence number. Once the listener has handled the response, it passes that number to the stream's `consumed` method. */
   readonly onResponse?: (response: WatchResponse, delivery: number) => void;
 }
 
@@ -73,18 +73,18 @@ const GO_STATUS_PREFIX = /^rpc error: code = \w+ desc = /;
  */
 export class EndpointWatch implements WatchStream {
   readonly #watchers = new Map<WatcherNumber, Watcher>();
-  /**
-   * The watchers that this client has canceled because their start revision was compacted, until the server
-   * confirms the cancellation.
-   */
+  /** The watchers that this client has canceled because their start revision was compacted. A watcher stays in this set until the server confirms the cancellation. */
   readonly #watchersBeingCanceled = new Set<WatcherNumber>();
   #stream: GrpcStream | undefined;
   #lastWatcherNumber = 0;
+  /** The sequence number of the last response that was passed to the listener. */
   #lastDeliveryNumber = 0;
+  /** The sequence number and size of each response that the listener has received but not consumed yet. */
   #unconsumedDeliveries: { readonly delivery: number; readonly bytes: number }[] = [];
   readonly #backOff = new BackOff({ firstMs: 50, maxMs: 1000 });
   #reopenTimer: Timer | undefined;
   #isClosed = false;
+  /** The login session with which the current stream was opened. */
   #session: LoginSession | undefined;
   /**
    * True after the login was renewed, until the new stream delivers a response. If the stream is refused
@@ -106,6 +106,7 @@ export class EndpointWatch implements WatchStream {
     void this.#open();
   }
 
+  /** True while no stream is open, so that requests to create watchers can't be sent yet. */
   get hasUnsentCommands(): boolean {
     return this.#stream === undefined;
   }
@@ -119,16 +120,18 @@ export class EndpointWatch implements WatchStream {
     return watcherNumber;
   }
 
+  /** Asks the server for a progress notification. */
   progress(): void {
     if (this.#isUnfiltered) return;
     this.#stream?.send(etcdserverpb.WatchRequest.encode({ progressRequest: {} }).finish());
   }
 
-  consumed(delivery: number): void {
+  /** Records that the listener has handled all responses up to the sequence number `deliveryNumber`. */
+  consumed(deliveryNumber: number): void {
     this.#unconsumedDeliveries = this.#unconsumedDeliveries.filter(
-      (unconsumedDelivery) => unconsumedDelivery.delivery > delivery,
+      (unconsumedDelivery) => unconsumedDelivery.delivery > deliveryNumber,
     );
-    if (!this.#isWindowFull) this.#stream?.resume();
+    if (!this.#isFlowWindowFull) this.#stream?.resume();
   }
 
   close(): void {
@@ -137,7 +140,7 @@ export class EndpointWatch implements WatchStream {
     this.#stream?.cancel();
   }
 
-  get #isWindowFull(): boolean {
+  get #isFlowWindowFull(): boolean {
     return this.#unconsumedDeliveries.reduce((sum, { bytes }) => sum + bytes, 0) >= UNCONSUMED_BYTES_MAX;
   }
 
@@ -183,7 +186,7 @@ export class EndpointWatch implements WatchStream {
   }
 
   #createRequest(watcherNumber: WatcherNumber, { spec, next }: Watcher): Uint8Array {
-    return createRequest(watcherNumber, {
+    return encodeCreateRequest(watcherNumber, {
       spec: this.#isUnfiltered ? { ...spec, ...ALL_EVENTS_SELECTION } : spec,
       next,
     });
@@ -198,8 +201,7 @@ export class EndpointWatch implements WatchStream {
     this.#stream = undefined;
     if (this.#isClosed) return;
     if (status.code !== 0 && status.code !== GrpcCode.UNAVAILABLE) return this.#handleRefusal(status);
-    // Tell the user only about these two failures. Other failures come from a shutdown or an election, and
-    // pass quickly.
+    // Tell the user only if no watch fan-out runs, or if the audit log lags. Other failures come from a shutdown or an election, and pass quickly.
     if (status.name === "no-fanout" || status.name === "audit-log-behind") this.listener.interrupted?.();
     this.pool.failOver(connection);
     this.#openLater();
@@ -210,15 +212,15 @@ export class EndpointWatch implements WatchStream {
     const quotaError = toQuotaError(refusal, message);
     if (quotaError !== undefined) return this.#endWithError(quotaError);
     const failure = identifyFailure(refusal.name, refusal.message.replace(GO_STATUS_PREFIX, ""));
-    const accessReason = accessReasonOf(failure);
-    if (accessReason === undefined)
+    const accessDenialReason = accessReasonOf(failure);
+    if (accessDenialReason === undefined)
       return this.#endWithError(new QuorateError("UNKNOWN", message, "definite", { failure }));
-    if (accessReason === "permission-denied" && this.#isUnfiltered)
+    if (accessDenialReason === "permission-denied" && this.#isUnfiltered)
       return this.#endWithError(
-        new AccessError(accessReason, "PERMISSION_DENIED", `${message}. ${UNFILTERED_ADVICE}`, { failure }),
+        new AccessError(accessDenialReason, "PERMISSION_DENIED", `${message}. ${UNFILTERED_ADVICE}`, { failure }),
       );
-    if (this.#session === undefined || this.#hasRenewedLogin || accessReason === "permission-denied")
-      return this.#endWithError(new AccessError(accessReason, "PERMISSION_DENIED", message, { failure }));
+    if (this.#session === undefined || this.#hasRenewedLogin || accessDenialReason === "permission-denied")
+      return this.#endWithError(new AccessError(accessDenialReason, "PERMISSION_DENIED", message, { failure }));
     this.#hasRenewedLogin = true;
     const refusedStream = this.#stream;
     this.#stream = undefined;
@@ -247,7 +249,7 @@ export class EndpointWatch implements WatchStream {
     this.#hasRenewedLogin = false;
     this.#lastDeliveryNumber += 1;
     this.#unconsumedDeliveries.push({ delivery: this.#lastDeliveryNumber, bytes: message.length });
-    if (this.#isWindowFull) this.#stream?.pause();
+    if (this.#isFlowWindowFull) this.#stream?.pause();
     const items = this.#toItems(response);
     this.listener.receive?.(items, this.#lastDeliveryNumber);
     this.listener.onResponse?.(response, this.#lastDeliveryNumber);
@@ -258,7 +260,7 @@ export class EndpointWatch implements WatchStream {
     const revision = saturatingNumber(response.header?.revision ?? 0) as Revision;
     const watcher = this.#watchers.get(watcherNumber);
     if (watcher === undefined) {
-      // The id -1 stands for all watchers.
+      // A response with the watch id -1 is a progress notification for all watchers.
       return watcherNumber === -1
         ? [{ kind: "progress", revision, watchers: [...this.#watchers.keys()] }]
         : [];
@@ -286,8 +288,8 @@ export class EndpointWatch implements WatchStream {
       : events;
     if (matchingEvents.length === 0)
       return [{ kind: "progress", revision: (watcher.next - 1) as Revision, watchers: [watcherNumber] }];
-    const encoded = matchingEvents.map((event) => mvccpb.Event.encode(event).finish());
-    return [{ kind: "events", watchers: [watcherNumber], revision, next: watcher.next, events: encoded }];
+    const encodedEvents = matchingEvents.map((event) => mvccpb.Event.encode(event).finish());
+    return [{ kind: "events", watchers: [watcherNumber], revision, next: watcher.next, events: encodedEvents }];
   }
 
   /**
@@ -307,7 +309,7 @@ function toWatcherNumber({ watchId }: WatchResponse): WatcherNumber {
   return Number(signedId(watchId ?? 0)) as WatcherNumber;
 }
 
-function createRequest(watcherNumber: WatcherNumber, { spec, next }: Watcher): Uint8Array {
+function encodeCreateRequest(watcherNumber: WatcherNumber, { spec, next }: Watcher): Uint8Array {
   const { NOPUT, NODELETE } = etcdserverpb.WatchCreateRequest.FilterType;
   const { key, rangeEnd } = spec.range;
   const createRequest = {

@@ -35,24 +35,24 @@ const FLAG_ON_BY_DEFAULT = "--interactive";
  */
 export function normalizeEtcdctlArgs(
   args: readonly string[],
-  switches: ReadonlySet<string> = BOOLEAN_FLAGS,
+  booleanFlags: ReadonlySet<string> = BOOLEAN_FLAGS,
 ): string[] {
   const doubleDashIndex = args.indexOf("--");
   const normalized = (doubleDashIndex < 0 ? args : args.slice(0, doubleDashIndex)).reduce<string[]>(
-    (earlierArgs, arg) => appendArg(earlierArgs, arg, switches),
+    (earlierArgs, arg) => appendArg(earlierArgs, arg, booleanFlags),
     [],
   );
-  const afterDashes = doubleDashIndex < 0 ? [] : args.slice(doubleDashIndex);
-  const flagCount = countLeadingFlags(normalized);
-  const [commandName, subcommandName] = normalized.slice(flagCount);
-  if (flagCount === 0 || commandName === undefined) return [...normalized, ...afterDashes];
+  const argsFromDoubleDash = doubleDashIndex < 0 ? [] : args.slice(doubleDashIndex);
+  const leadingFlagArgCount = countLeadingFlags(normalized);
+  const [commandName, subcommandName] = normalized.slice(leadingFlagArgCount);
+  if (leadingFlagArgCount === 0 || commandName === undefined) return [...normalized, ...argsFromDoubleDash];
   const commandNamesEnd =
-    flagCount + (COMMAND_GROUPS.has(commandName) && subcommandName?.startsWith("-") === false ? 2 : 1);
+    leadingFlagArgCount + (COMMAND_GROUPS.has(commandName) && subcommandName?.startsWith("-") === false ? 2 : 1);
   return [
-    ...normalized.slice(flagCount, commandNamesEnd),
-    ...normalized.slice(0, flagCount),
+    ...normalized.slice(leadingFlagArgCount, commandNamesEnd),
+    ...normalized.slice(0, leadingFlagArgCount),
     ...normalized.slice(commandNamesEnd),
-    ...afterDashes,
+    ...argsFromDoubleDash,
   ];
 }
 
@@ -75,10 +75,10 @@ function countLeadingFlags(args: readonly string[]): number {
  * Normalizes one argument, and appends it to the earlier arguments. As in Go, the last occurrence of a
  * boolean flag wins.
  */
-function appendArg(earlierArgs: string[], arg: string, switches: ReadonlySet<string>): string[] {
+function appendArg(earlierArgs: string[], arg: string, booleanFlags: ReadonlySet<string>): string[] {
   if (arg.startsWith("-w=")) return [...earlierArgs, "-w", arg.slice(3)];
-  const [, flag = "", text = ""] = /^(--[a-z-]+)=(.*)$/s.exec(arg) ?? [];
-  const isOn = switches.has(flag) ? goBoolean(text) : undefined;
+  const [, flag = "", valueText = ""] = /^(--[a-z-]+)=(.*)$/s.exec(arg) ?? [];
+  const isOn = booleanFlags.has(flag) ? goBoolean(valueText) : undefined;
   if (isOn === undefined) return [...earlierArgs, arg];
   if (isOn) return [...earlierArgs, flag];
   return [

@@ -12,6 +12,7 @@ import { defragment } from "./endpoint-commands";
 import type { EtcdctlFlags } from "./etcdctl-flags";
 
 interface PerfFlags extends Omit<EtcdctlFlags, "cluster"> {
+  /** The name of the load profile, such as "s" or "xl". */
   readonly load: string;
   readonly prefix: string;
   readonly autoCompact?: boolean;
@@ -19,12 +20,15 @@ interface PerfFlags extends Omit<EtcdctlFlags, "cluster"> {
 }
 
 interface LoadProfile {
+  /** The values of `--load` that select this profile. */
   readonly names: readonly string[];
   readonly writesPerSecond: number;
+  /** The number of concurrent writers. */
   readonly writers: number;
 }
 
 export interface PerfMeasurement {
+  /** How long the whole measurement took. */
   readonly seconds: number;
   /** The seconds that each successful write took. */
   readonly latencies: readonly number[];
@@ -40,7 +44,7 @@ const LOAD_PROFILES: readonly LoadProfile[] = [
   { names: ["l", "large"], writesPerSecond: 8000, writers: 500 },
   { names: ["xl", "xLarge"], writesPerSecond: 15_000, writers: 1000 },
 ];
-const DURATION_MS = 60_000;
+const PERF_CHECK_DURATION_MS = 60_000;
 const KEY_BYTES = 256;
 const TEST_VALUE = new Uint8Array(1024);
 
@@ -54,20 +58,20 @@ export function checkPerfCommand(): Command {
     .option("--auto-compact", "afterwards, delete the history of all keys of the cluster")
     .option("--auto-defrag", "afterwards, run defrag")
     .action(async (flags: PerfFlags) => {
-      const load = LOAD_PROFILES.find(({ names }) => names.includes(flags.load));
-      if (load === undefined)
+      const loadProfile = LOAD_PROFILES.find(({ names }) => names.includes(flags.load));
+      if (loadProfile === undefined)
         throw usageError(`--load "${flags.load}" is not one of s, m, l, xl.`, ToolExit.UNSUPPORTED);
       if (flags.prefix === "")
         throw usageError("--prefix is empty, so the check would delete all keys at its end.");
       process.exitCode = await withClient(flags, (client) =>
-        interruptible((signal) => runPerfCheck(client, load, flags, signal)),
+        interruptible((signal) => runPerfCheck(client, loadProfile, flags, signal)),
       );
     });
 }
 
 async function runPerfCheck(
   client: QuorateClient,
-  load: LoadProfile,
+  loadProfile: LoadProfile,
   flags: PerfFlags,
   signal: AbortSignal,
 ): Promise<number> {
@@ -77,7 +81,7 @@ async function runPerfCheck(
       `prefix "${flags.prefix}" has keys. Delete them, or give another --prefix.`,
       ToolExit.INVALID_INPUT,
     );
-  const lines = perfResultLines(await runWriteLoad(client, load, flags.prefix, signal), load.writesPerSecond);
+  const lines = perfResultLines(await runWriteLoad(client, loadProfile, flags.prefix, signal), loadProfile.writesPerSecond);
   const { revision } = await withRetries((options) => client.deleteRange(range, options));
   if (signal.aborted) throw new CommandError("The check was interrupted. Its keys are deleted.");
   if (flags.autoCompact === true) await client.compact(revision);
@@ -88,7 +92,7 @@ async function runPerfCheck(
 
 async function runWriteLoad(
   client: QuorateClient,
-  load: LoadProfile,
+  loadProfile: LoadProfile,
   keyPrefix: string,
   signal: AbortSignal,
 ): Promise<PerfMeasurement> {
@@ -97,9 +101,9 @@ async function runWriteLoad(
   const beganAt = performance.now();
   let nextWriteAt = beganAt;
   const runWriter = async (): Promise<void> => {
-    while (nextWriteAt < beganAt + DURATION_MS && !signal.aborted) {
+    while (nextWriteAt < beganAt + PERF_CHECK_DURATION_MS && !signal.aborted) {
       // A writer that has fallen behind doesn't try to catch up.
-      nextWriteAt = Math.max(nextWriteAt + 1000 / load.writesPerSecond, performance.now());
+      nextWriteAt = Math.max(nextWriteAt + 1000 / loadProfile.writesPerSecond, performance.now());
       await pause(Math.max(0, nextWriteAt - performance.now()));
       const sentAt = performance.now();
       await client.put(keyPrefix + randomBytes(8).toString("hex").padEnd(KEY_BYTES, "0"), TEST_VALUE).then(
@@ -108,7 +112,7 @@ async function runWriteLoad(
       );
     }
   };
-  await Promise.all(Array.from({ length: load.writers }, runWriter));
+  await Promise.all(Array.from({ length: loadProfile.writers }, runWriter));
   return { seconds: (performance.now() - beganAt) / 1000, latencies, errors };
 }
 
@@ -122,7 +126,7 @@ export function perfResultLines(
   const achievedWritesPerSecond = latencies.length / seconds;
   const slowestLatency = Math.max(0, maxOf(latencies));
   const mean = meanOf(latencies);
-  const standardDeviation = Math.sqrt(meanOf(latencies.map((time) => (time - mean) ** 2)));
+  const standardDeviation = Math.sqrt(meanOf(latencies.map((latency) => (latency - mean) ** 2)));
   const lines = [
     ...(errors.size > 0 ? ["FAIL: too many errors"] : []),
     ...Array.from(errors, ([text, count]) => `FAIL: ERROR(${text}) -> ${count}`),

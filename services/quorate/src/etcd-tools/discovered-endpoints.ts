@@ -5,7 +5,9 @@ import { parseBooleanFlag } from "../endpoints/endpoint-settings";
 import { CommandError, ToolExit, usageError } from "../terminal/command-error";
 
 export interface DiscoveryFlags {
+  /** The domain whose SRV records list the client addresses. */
   readonly discoverySrv?: string;
+  /** A suffix for the service name in the SRV records. */
   readonly discoverySrvName?: string;
   readonly insecureDiscovery?: string;
 }

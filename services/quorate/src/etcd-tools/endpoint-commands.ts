@@ -20,7 +20,9 @@ import { resolveEndpointAccess, EndpointError, SingleEndpoint, type EndpointAcce
 import { wholeNumber } from "../terminal/whole-number";
 
 interface MemberFlags extends Omit<EtcdctlFlags, "cluster"> {
+  /** True to call all members of the cluster, not only the members at `--endpoints`. */
   readonly cluster?: boolean;
+  /** For `hashkv`: the revision up to which the keys are hashed. */
   readonly rev?: string;
 }
 
@@ -71,8 +73,8 @@ function perMemberCommand(name: string): Command {
 
 async function printHealth(flags: MemberFlags): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
-  const access = await resolveMemberEndpoints(flags);
-  const results = await Promise.all(access.addresses.map((address) => checkHealth(address, access)));
+  const endpointAccess = await resolveMemberEndpoints(flags);
+  const results = await Promise.all(endpointAccess.addresses.map((address) => checkHealth(address, endpointAccess)));
   if (format !== "simple") process.stdout.write(renderHealth(results, format));
   else
     for (const health of results)
@@ -80,7 +82,7 @@ async function printHealth(flags: MemberFlags): Promise<void> {
   if (results.some(({ error }) => error !== "")) throw new CommandError("unhealthy cluster");
 }
 
-async function checkHealth(address: GrpcAddress, access: EndpointAccess): Promise<EndpointHealth> {
+async function checkHealth(address: GrpcAddress, endpointAccess: EndpointAccess): Promise<EndpointHealth> {
   const { RangeRequest, AlarmResponse, AlarmType } = etcdserverpb;
   const startedAt = performance.now();
   const toHealth = (error: string): EndpointHealth => ({
@@ -89,7 +91,7 @@ async function checkHealth(address: GrpcAddress, access: EndpointAccess): Promis
     error,
   });
   try {
-    using endpoint = await SingleEndpoint.open(address, access);
+    using endpoint = await SingleEndpoint.open(address, endpointAccess);
     await endpoint
       .call(grpcPathOf("etcdserverpb.KV/Range"), RangeRequest.encode({ key: utf8("health") }).finish())
       .catch((error: unknown) => {
@@ -149,15 +151,15 @@ async function printHashes(flags: MemberFlags): Promise<void> {
  */
 async function callEachMember<T>(
   flags: MemberFlags,
-  describeAction: (text: string) => string,
-  call: (endpoint: SingleEndpoint, text: string) => Promise<T>,
+  describeAction: (addressText: string) => string,
+  call: (endpoint: SingleEndpoint, addressText: string) => Promise<T>,
 ): Promise<EndpointResponse<T>[]> {
-  const access = await resolveMemberEndpoints(flags);
+  const endpointAccess = await resolveMemberEndpoints(flags);
   const responses: EndpointResponse<T>[] = [];
   let hasFailed = false;
-  for (const address of access.addresses) {
+  for (const address of endpointAccess.addresses) {
     try {
-      using endpoint = await SingleEndpoint.open(address, access);
+      using endpoint = await SingleEndpoint.open(address, endpointAccess);
       responses.push({ endpoint: address.text, response: await call(endpoint, address.text) });
     } catch (error) {
       if (!(error instanceof EndpointError)) throw error;

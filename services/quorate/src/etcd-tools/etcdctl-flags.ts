@@ -7,6 +7,7 @@ export interface EtcdctlFlags extends OutputFlags {
 }
 
 const DEFAULT_ENDPOINT = "127.0.0.1:2379";
+/** Matches the flags of `quorate` that the `etcdctl` stand-in doesn't inherit. */
 const BROKER_ONLY_FLAG = /^--(?:nats-url|cluster|data-dir|broker-.*|timeout)$/;
 /** etcdctl's global flags that are accepted, but have no effect on most commands. */
 const TOLERATED_FLAGS = ["--debug", "--hex", "--keepalive-time <time>", "--keepalive-timeout <time>"];
@@ -45,10 +46,7 @@ export function addEtcdctlFlags(command: Command): void {
     );
 }
 
-/**
- * Sets `--endpoints` from the environment, from DNS discovery, or to etcdctl's default. The commands shared
- * with `quorate` would look for a NATS broker if the flag stayed unset.
- */
+/** Sets `--endpoints` from the environment, from DNS discovery, or to etcdctl's default. The `etcdctl` stand-in shares some commands with `quorate`. Without `--endpoints`, those commands would look for a NATS broker. */
 export async function findEndpoints(command: Command): Promise<void> {
   const flags = command.opts<OutputFlags & DiscoveryFlags>();
   if (flags.natsUrl !== undefined) return;

@@ -56,12 +56,12 @@ export function renderRows(
  */
 export function sizeText(bytes: number): string {
   if (bytes < 10) return `${bytes} B`;
-  const power = Math.floor(Math.log10(bytes) / 3);
-  const tenths = Math.round((bytes / 1000 ** power) * 10);
+  const unitExponent = Math.floor(Math.log10(bytes) / 3);
+  const tenthsOfUnit = Math.round((bytes / 1000 ** unitExponent) * 10);
   // Go rounds half to even, so 10.5 becomes 10.
   const amount =
-    tenths < 100 ? (tenths / 10).toFixed(1) : Math.round((tenths - (tenths % 20 === 5 ? 1 : 0)) / 10);
-  return `${amount} ${["B", "kB", "MB", "GB", "TB", "PB"][power]!}`;
+    tenthsOfUnit < 100 ? (tenthsOfUnit / 10).toFixed(1) : Math.round((tenthsOfUnit - (tenthsOfUnit % 20 === 5 ? 1 : 0)) / 10);
+  return `${amount} ${["B", "kB", "MB", "GB", "TB", "PB"][unitExponent]!}`;
 }
 
 export function renderSnapshotStatus(status: SnapshotStatus, format: OutputFormat): Uint8Array {
@@ -87,13 +87,13 @@ export function renderFileHash(fileHash: FileHash, format: OutputFormat): Uint8A
 
 export function renderEtcdctlTransaction(result: TransactionResult, format: OutputFormat): Uint8Array {
   if (format !== "json") return renderTransaction(result, format);
-  const names = {
+  const responseFieldNames = {
     put: "response_put",
     range: "response_range",
     delete: "response_delete_range",
     txn: "response_txn",
   };
-  return jsonLine(transactionJson(result, names));
+  return jsonLine(transactionJson(result, responseFieldNames));
 }
 
 export function etcdctlMemberRenderer(flags: HexFlags): Renderer<readonly Member[]> {
@@ -127,27 +127,27 @@ function renderMembersInHex(
 }
 
 /**
- * Formats the result of `member add` as etcdctl does. Start scripts evaluate these lines in a shell, so any
- * advice goes to standard error. A standalone raft-node doesn't read etcd's variables, so for a cluster of
- * raft-nodes Quorate's own format is used.
+ * Formats the result of `member add` as etcdctl does. Start scripts evaluate these lines in a shell, so any advice goes to standard error.
+ *
+ * If the cluster consists of standalone raft-nodes, Quorate's own format is used instead, because a raft-node doesn't read etcd's variables.
  */
 export function renderEtcdctlAddition(
-  name: string,
-  addition: NamedAddition,
+  memberName: string,
+  memberAddition: NamedAddition,
   format: OutputFormat,
 ): Uint8Array {
-  const isThroughBroker = addition.cluster !== undefined;
-  if (format !== "simple" || isThroughBroker || areRaftNodes(addition.members))
-    return renderAddition(name, addition, format);
-  process.stderr.write(textLines(quorumWarning(name, addition.members)));
+  const isThroughBroker = memberAddition.cluster !== undefined;
+  if (format !== "simple" || isThroughBroker || areRaftNodes(memberAddition.members))
+    return renderAddition(memberName, memberAddition, format);
+  process.stderr.write(textLines(quorumWarning(memberName, memberAddition.members)));
   const variables = {
-    ETCD_NAME: name,
-    ETCD_INITIAL_CLUSTER: initialCluster(name, addition),
-    ETCD_INITIAL_ADVERTISE_PEER_URLS: addition.member.peerUrls.join(),
+    ETCD_NAME: memberName,
+    ETCD_INITIAL_CLUSTER: initialCluster(memberName, memberAddition),
+    ETCD_INITIAL_ADVERTISE_PEER_URLS: memberAddition.member.peerUrls.join(),
     ETCD_INITIAL_CLUSTER_STATE: "existing",
   };
   return Buffer.concat([
-    renderChange(addition.member.id, "added to", addition, format),
+    renderChange(memberAddition.member.id, "added to", memberAddition, format),
     textLines([
       "",
       ...Object.entries(variables).map(([variable, value]) => `${variable}=${goQuoted(value)}`),

@@ -63,18 +63,18 @@ function parseWatchRequest(
   argv: readonly string[],
   flags: EtcdctlWatchFlags,
 ): PrintedWatchRequest {
-  const { ETCDCTL_WATCH_KEY: presetKey, ETCDCTL_WATCH_RANGE_END: presetEnd } = process.env;
+  const { ETCDCTL_WATCH_KEY: keyFromEnv, ETCDCTL_WATCH_RANGE_END: rangeEndFromEnv } = process.env;
   const countAfterDashes = argv.includes("--") ? argv.length - argv.indexOf("--") - 1 : 0;
   const argsBeforeDashes = args.slice(0, args.length - countAfterDashes);
   const argsAfterDashes = args.slice(args.length - countAfterDashes);
   const keyArgs =
-    argsBeforeDashes.length > 0 || !presetKey
+    argsBeforeDashes.length > 0 || !keyFromEnv
       ? argsBeforeDashes
-      : [presetKey, ...(presetEnd ? [presetEnd] : [])];
+      : [keyFromEnv, ...(rangeEndFromEnv ? [rangeEndFromEnv] : [])];
   // If no key precedes `--`, the arguments after it are the key and range end, not a command. That allows a
   // key that begins with a dash.
   const keys = keyArgs.length === 0 ? argsAfterDashes : keyArgs;
-  const command = keyArgs.length === 0 ? [] : argsAfterDashes;
+  const eventCommand = keyArgs.length === 0 ? [] : argsAfterDashes;
   const [key, end, extraArg] = keys.map(argToBytes);
   if (key === undefined || extraArg !== undefined)
     throw usageError("watch takes a key, and perhaps the end of a range. A command stands after --.");
@@ -83,7 +83,7 @@ function parseWatchRequest(
     fromRevision: wholeNumber("--rev", flags.rev?.trim() || "0"),
     prevKv: flags.prevKv ?? false,
     progressNotify: flags.progressNotify ?? false,
-    command,
+    command: eventCommand,
   };
 }
 
@@ -116,9 +116,9 @@ async function runInteractively(watch: PrintedWatch): Promise<never> {
 }
 
 function parseWatchLine(argv: readonly string[]): PrintedWatchRequest {
-  const parsed = watchOptions(new Command("watch"))
+  const parsedCommand = watchOptions(new Command("watch"))
     .exitOverride()
     .configureOutput({ outputError: () => undefined })
     .parse(argv, { from: "user" });
-  return parseWatchRequest(parsed.args, argv, parsed.opts());
+  return parseWatchRequest(parsedCommand.args, argv, parsedCommand.opts());
 }

@@ -25,7 +25,9 @@ import { WatchResponses } from "./watch-responses";
 interface MirrorFlags extends EtcdctlFlags {
   readonly prefix?: Uint8Array;
   readonly destPrefix?: Uint8Array;
+  /** True to remove `--prefix` from the copied keys. */
   readonly noDestPrefix?: boolean;
+  /** If set, only the changes from this revision on are copied. */
   readonly rev?: string;
   readonly maxTxnOps: string;
   readonly destCert?: string;
@@ -36,12 +38,13 @@ interface MirrorFlags extends EtcdctlFlags {
   readonly destPassword?: string;
 }
 
+/** How often the mirror prints the number of copied keys and changes. */
 const COUNT_REPORT_INTERVAL_MS = 30_000;
 const RETRY_DELAY_MS = 500;
 
 export function makeMirrorCommand(): Command {
   const noDestPrefixOption = new Option("--no-dest-prefix", "remove --prefix from the keys");
-  noDestPrefixOption.negate = false; // it is a separate switch, not the negation of --dest-prefix
+  noDestPrefixOption.negate = false; // `--no-dest-prefix` is a separate switch, not the negation of `--dest-prefix`
   return new Command("make-mirror")
     .description("copy keys to another cluster, and then each change; without leases and revisions")
     .argument("<destination>", "client address of the other cluster")
@@ -61,10 +64,10 @@ export function makeMirrorCommand(): Command {
         throw usageError("--dest-prefix and --no-dest-prefix exclude one another.");
       const destinationFlags = await resolveDestinationFlags(destination, flags);
       let isConnected = false;
-      const mirrorTo = (target: QuorateClient): Promise<void> => {
+      const mirrorTo = (destinationClient: QuorateClient): Promise<void> => {
         isConnected = true;
         return withClient(flags, (source, { transport }) =>
-          new Mirror(source, target, flags).run(transport!),
+          new Mirror(source, destinationClient, flags).run(transport!),
         );
       };
       // Pass an empty environment, because the environment variables hold the source cluster's login, which
@@ -131,7 +134,7 @@ class Mirror {
   readonly #destinationPrefix: Uint8Array;
   readonly #range: KeyRange;
   readonly #firstRevision: number;
-  readonly #operationsMax: number;
+  readonly #txnOperationsMax: number;
   #copiedCount = 0;
 
   constructor(
@@ -144,11 +147,11 @@ class Mirror {
     this.#destinationPrefix = flags.destPrefix?.length ? flags.destPrefix : defaultPrefix;
     this.#range = prefix(this.#sourcePrefix);
     this.#firstRevision = wholeNumber("--rev", flags.rev);
-    this.#operationsMax = wholeNumber("--max-txn-ops", flags.maxTxnOps, { min: 1 });
+    this.#txnOperationsMax = wholeNumber("--max-txn-ops", flags.maxTxnOps, { min: 1 });
   }
 
   async run(transport: EndpointTransport): Promise<void> {
-    using _reports = setInterval(
+    using _countReportTimer = setInterval(
       () => process.stdout.write(`${this.#copiedCount}\n`),
       COUNT_REPORT_INTERVAL_MS,
     );
@@ -184,7 +187,7 @@ class Mirror {
     for (const [index, { type, revision, keyValue }] of events.entries()) {
       const key = this.#destinationKey(keyValue.key);
       operations.push(type === "put" ? operation.put(key, keyValue.value) : operation.delete(key));
-      if (events[index + 1]?.revision === revision && operations.length < this.#operationsMax) continue;
+      if (events[index + 1]?.revision === revision && operations.length < this.#txnOperationsMax) continue;
       await writeWithRetries(() =>
         this.target
           .txn()

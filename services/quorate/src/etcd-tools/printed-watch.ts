@@ -23,6 +23,7 @@ export interface PrintedWatchRequest extends WatchedKeys {
 type ResponseRenderer = (response: WatchResponse) => Uint8Array;
 
 interface Watcher {
+  /** The program and arguments to run for each event. Empty if no command is run. */
   readonly command: readonly string[];
   readonly onCanceled: () => void;
 }
@@ -33,10 +34,7 @@ export class PrintedWatch implements Disposable {
   readonly failure: Promise<never>;
   readonly #stream: WatchResponses;
   readonly #watchers = new Map<number, Watcher>();
-  /**
-   * The watchers whose creation the server hasn't confirmed yet. A progress request is held back until they
-   * are confirmed, because it would overtake them.
-   */
+  /** The watchers whose creation the server hasn't confirmed yet. A progress request is held back until all watchers are confirmed, because the request would overtake their creation. */
   readonly #unconfirmedWatchers = new Set<number>();
   #isProgressRequestPending = false;
 
@@ -59,6 +57,7 @@ export class PrintedWatch implements Disposable {
     return new Promise((onCanceled) => this.#watchers.set(watchId, { command, onCanceled }));
   }
 
+  /** Asks the server for a progress notification, as soon as it has confirmed all watchers. */
   progress(): void {
     this.#isProgressRequestPending = this.#unconfirmedWatchers.size > 0;
     if (!this.#isProgressRequestPending) this.#stream.progress();
@@ -75,7 +74,7 @@ export class PrintedWatch implements Disposable {
     if (created && !canceled) return;
     const { revision } = responseHeader(response);
     for (const [watcherNumber, watcher] of this.#watchers) {
-      // The id -1 stands for all watchers.
+      // A response with the watch id -1 is a progress notification for all watchers.
       if (responseWatchId !== watcherNumber && responseWatchId !== -1) continue;
       if (canceled)
         process.stderr.write("watch was canceled (etcdserver: mvcc: required revision has been compacted)\n");
@@ -138,17 +137,17 @@ async function runEventCommand(
     ETCD_WATCH_KEY: goQuoted(keyValue.key),
     ETCD_WATCH_VALUE: goQuoted(keyValue.value),
   };
-  let failure: string;
+  let failureReason: string;
   try {
     const child = spawn(program, args, { stdio: ["ignore", "inherit", "inherit"], env });
     await once(child, "exit");
     if (child.exitCode === 0) return;
-    failure = child.signalCode ?? `exit status ${child.exitCode}`;
+    failureReason = child.signalCode ?? `exit status ${child.exitCode}`;
   } catch (error) {
     const isTooLarge = (error as NodeJS.ErrnoException).code === "E2BIG";
-    failure = isTooLarge ? "the value is too large for a variable" : messageOf(error);
+    failureReason = isTooLarge ? "the value is too large for a variable" : messageOf(error);
   }
   throw new CommandError(
-    `The command ${program} has failed at revision ${keyValue.modRevision}: ${failure}.`,
+    `The command ${program} has failed at revision ${keyValue.modRevision}: ${failureReason}.`,
   );
 }

@@ -12,6 +12,7 @@ import {
   type EndpointSettings,
 } from "../endpoints/endpoint-settings";
 
+/** Everything that is needed to call the members at `--endpoints`: addresses, TLS settings, timeout and login. */
 export interface EndpointAccess extends EndpointSettings {
   readonly timeoutMs: number;
   readonly credentials: Credentials | undefined;
@@ -20,7 +21,9 @@ export interface EndpointAccess extends EndpointSettings {
 /** A member can't be reached, or has refused a call. */
 export class EndpointError extends Error {
   override readonly name = "EndpointError";
+  /** The gRPC status code. */
   readonly code: number;
+  /** The name of the failure, such as "auth-not-enabled", if it is a known one. */
   readonly failure: Failure | undefined;
 
   constructor({ code, message, name }: GrpcStatus) {
@@ -52,7 +55,7 @@ export async function resolveEndpointAccess(
  * retries a call or fails over to another member.
  */
 export class SingleEndpoint implements Disposable {
-  #token: string | undefined;
+  #authToken: string | undefined;
 
   private constructor(
     private readonly connection: GrpcConnection,
@@ -64,13 +67,13 @@ export class SingleEndpoint implements Disposable {
    *
    * @throws {EndpointError} The connection or the login fails.
    */
-  static async open(address: GrpcAddress, access: EndpointAccess): Promise<SingleEndpoint> {
-    const connection = await GrpcConnection.open(address, access).catch((error: unknown) => {
+  static async open(address: GrpcAddress, endpointAccess: EndpointAccess): Promise<SingleEndpoint> {
+    const connection = await GrpcConnection.open(address, endpointAccess).catch((error: unknown) => {
       throw new EndpointError({ code: GrpcCode.UNAVAILABLE, message: messageOf(error) });
     });
-    const endpoint = new SingleEndpoint(connection, access.timeoutMs);
+    const endpoint = new SingleEndpoint(connection, endpointAccess.timeoutMs);
     try {
-      await endpoint.#logIn(access.credentials);
+      await endpoint.#logIn(endpointAccess.credentials);
       return endpoint;
     } catch (error) {
       endpoint[Symbol.dispose]();
@@ -83,10 +86,10 @@ export class SingleEndpoint implements Disposable {
    *
    * @throws {EndpointError} The call fails.
    */
-  call(path: string, request: Uint8Array = EMPTY_BYTES): Promise<Uint8Array> {
+  call(grpcPath: string, request: Uint8Array = EMPTY_BYTES): Promise<Uint8Array> {
     const { timeoutMs } = this;
     return new Promise((resolve, reject) => {
-      this.connection.call(path, request, { timeoutMs, token: this.#token }, (status, response) => {
+      this.connection.call(grpcPath, request, { timeoutMs, token: this.#authToken }, (status, response) => {
         if (status.code === 0) resolve(response ?? EMPTY_BYTES);
         else reject(new EndpointError(status));
       });
@@ -100,21 +103,21 @@ export class SingleEndpoint implements Disposable {
    * @throws {EndpointError} The call fails.
    * @throws The errors of `handle`.
    */
-  async receive(path: string, handle: (response: Uint8Array) => Promise<void>): Promise<void> {
-    let lastHandled = Promise.resolve();
+  async receive(grpcPath: string, handle: (response: Uint8Array) => Promise<void>): Promise<void> {
+    let lastHandlerDone = Promise.resolve();
     const status = await new Promise<GrpcStatus>((resolve, reject) => {
-      const stream = this.connection.openStream(path, this.#token, {
+      const stream = this.connection.openStream(grpcPath, this.#authToken, {
         message(response) {
           stream.pause();
-          const handled = lastHandled.then(() => handle(response));
-          lastHandled = handled;
-          handled.then(() => handled === lastHandled && stream.resume(), reject);
+          const handlerDone = lastHandlerDone.then(() => handle(response));
+          lastHandlerDone = handlerDone;
+          handlerDone.then(() => handlerDone === lastHandlerDone && stream.resume(), reject);
         },
         ended: resolve,
       });
       stream.send(EMPTY_BYTES, true);
     });
-    await lastHandled;
+    await lastHandlerDone;
     if (status.code !== 0) throw new EndpointError(status);
   }
 
@@ -131,7 +134,7 @@ export class SingleEndpoint implements Disposable {
     }).finish();
     try {
       const response = await this.call(grpcPathOf("etcdserverpb.Auth/Authenticate"), request);
-      this.#token = decodeMessage("AuthenticateResponse", AuthenticateResponse, response).token;
+      this.#authToken = decodeMessage("AuthenticateResponse", AuthenticateResponse, response).token;
     } catch (error) {
       if (!(error instanceof EndpointError) || error.failure !== "auth-not-enabled") throw error;
     }

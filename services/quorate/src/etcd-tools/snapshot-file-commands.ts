@@ -21,13 +21,16 @@ import { wholeNumber } from "../terminal/whole-number";
 interface RestoreFlags extends StaleFlags {
   readonly dataDir?: string;
   readonly walDir?: string;
+  /** The name of the restored member. */
   readonly name: string;
   readonly initialCluster: string;
   readonly initialAdvertisePeerUrls: string;
   readonly initialClusterToken: string;
   readonly skipHashCheck?: boolean;
+  /** The number to add to the snapshot's revision. */
   readonly bumpRevision: string;
   readonly markCompacted?: boolean;
+  /** True to keep the snapshot's revision and history. By default the revision jumps ahead. */
   readonly keepRevisions?: boolean;
 }
 

@@ -18,11 +18,11 @@ export function snapshotSaveCommand(): Command {
     .description("save the data of one member in a file")
     .argument("<file>")
     .action(async (path: string, flags: EtcdctlFlags) => {
-      const access = await resolveEndpointAccess(flags);
-      const [address, ...otherAddresses] = access.addresses;
+      const endpointAccess = await resolveEndpointAccess(flags);
+      const [address, ...otherAddresses] = endpointAccess.addresses;
       if (otherAddresses.length > 0)
         throw new CommandError(
-          `snapshot must be requested to one selected node, not multiple [${access.addresses.map(({ text }) => text).join(" ")}]`,
+          `snapshot must be requested to one selected node, not multiple [${endpointAccess.addresses.map(({ text }) => text).join(" ")}]`,
           EXIT_NOT_SAVED,
         );
       // Saving a large snapshot takes long, so there is a deadline only if `--command-timeout` is set
@@ -30,7 +30,7 @@ export function snapshotSaveCommand(): Command {
       const hasDeadline = Boolean(flags.commandTimeout ?? process.env.ETCDCTL_COMMAND_TIMEOUT);
       try {
         await interruptible((signal) =>
-          saveSnapshot(path, { address: address!, access, hasDeadline, signal }),
+          saveSnapshot(path, { address: address!, access: endpointAccess, hasDeadline, signal }),
         );
       } catch (cause) {
         throw new CommandError(
@@ -47,7 +47,9 @@ export function snapshotSaveCommand(): Command {
 
 interface SnapshotSource {
   readonly address: GrpcAddress;
+  /** The TLS settings, timeout and login for the connection. */
   readonly access: EndpointAccess;
+  /** True if the download fails after `access.timeoutMs`. */
   readonly hasDeadline: boolean;
   readonly signal: AbortSignal;
 }

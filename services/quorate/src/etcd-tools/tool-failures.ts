@@ -5,8 +5,9 @@ import type { Command } from "commander";
 import { underlyingFailure } from "../connection/error-advice";
 import { CommandError, ToolExit, UsageError } from "../terminal/command-error";
 
+/** The error codes of the parser (commander) for too few or too many arguments. */
 const ARGUMENT_ERROR_CODES = ["commander.missingArgument", "commander.excessArguments"];
-/** The commands for which etcdctl reports an ordinary failure as a connection error. */
+/** The commands for which etcdctl exits with the code of a connection error even after an ordinary failure. */
 const CONNECTION_ERROR_COMMANDS = ["lease timetolive", "lease list", "lease keep-alive"];
 
 /**
@@ -26,8 +27,7 @@ export function parserExitCode(code: string): number {
  * @param command The command that has failed.
  */
 export function toolExitCode(error: Error, command: Command | undefined): number {
-  // etcdctl's `compact` is the only command that reports an invalid argument with the exit code of an
-  // ordinary failure.
+  // etcdctl's `compact` exits with the general failure code after an invalid argument. No other command does that.
   if (error instanceof UsageError)
     return command?.name() === "compact" ? ToolExit.FAILED : error.toolExitCode;
   const failure = underlyingFailure(error);

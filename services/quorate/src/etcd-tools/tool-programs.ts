@@ -50,17 +50,17 @@ export function toolProgram(name: EtcdTool, argv: readonly string[]): Command {
     .version(toolVersionText(name), "--version")
     .enablePositionalOptions()
     .hook("preAction", (_program, command) => checkTextArguments(command));
-  const snapshot = new Command("snapshot")
+  const snapshotGroup = new Command("snapshot")
     .description("work with snapshot files")
     .addCommand(snapshotStatusCommand())
     .addCommand(snapshotRestoreCommand());
   // `runProgram` handles `version` itself. The command is registered here only so that it appears in the help
   // text and can be abbreviated.
-  program.addCommand(snapshot).addCommand(new Command("version").description("print the version"));
+  program.addCommand(snapshotGroup).addCommand(new Command("version").description("print the version"));
   if (name === "etcdctl") {
     const withEndpointLookup = (command: Command): Command =>
       command.hook("preAction", (_group, leaf) => findEndpoints(leaf));
-    snapshot.addCommand(withEndpointLookup(snapshotSaveCommand()));
+    snapshotGroup.addCommand(withEndpointLookup(snapshotSaveCommand()));
     for (const command of clusterCommands(argv)) program.addCommand(withEndpointLookup(command));
     leafCommands(program).forEach(addEtcdctlFlags);
   } else {
@@ -76,21 +76,21 @@ export function toolProgram(name: EtcdTool, argv: readonly string[]): Command {
 }
 
 function clusterCommands(argv: readonly string[]): Command[] {
-  // The `member` command of `quorate` isn't reused here, because without a subcommand it starts a member.
-  const member = new Command("member").description("list, add, remove, promote and update members");
+  // The `memberGroup` command of `quorate` isn't reused here, because without a subcommand it starts a member.
+  const memberGroup = new Command("member").description("list, add, remove, promote and update members");
   for (const command of [
     memberListCommand("list", etcdctlMemberRenderer),
     ...memberChangeCommands(renderEtcdctlAddition),
   ])
-    member.addCommand(command);
-  const check = new Command("check")
+    memberGroup.addCommand(command);
+  const checkGroup = new Command("check")
     .description("test the performance of the cluster")
     .addCommand(checkPerfCommand())
     .addCommand(unsupportedCommand("datascale"));
   return [
-    ...[endpointCommand(), defragCommand(), member, alarmCommand(renderEtcdctlAlarms)],
+    ...[endpointCommand(), defragCommand(), memberGroup, alarmCommand(renderEtcdctlAlarms)],
     ...kvCommands("etcdctl").filter((command) => SHARED_COMMANDS.includes(command.name())),
     ...[txnCommand("etcdctl", renderEtcdctlTransaction), etcdctlWatchCommand(argv), makeMirrorCommand()],
-    ...[check, unsupportedCommand("downgrade")],
+    ...[checkGroup, unsupportedCommand("downgrade")],
   ];
 }

@@ -22,6 +22,7 @@ export class WatchResponses implements Disposable {
   /** Rejects if the server refuses a watcher, or if `handle` fails. */
   readonly failure: Promise<never>;
   readonly #stream: EndpointWatch;
+  /** Resolves when all responses received so far have been handled. */
   #handlerChain: Promise<void> = Promise.resolve();
   #rejectFailure: (error: unknown) => void = () => undefined;
 
@@ -58,6 +59,7 @@ export class WatchResponses implements Disposable {
     return this.#stream.create(spec, fromRevision as Revision);
   }
 
+  /** Asks the server for a progress notification. */
   progress(): void {
     this.#stream.progress();
   }

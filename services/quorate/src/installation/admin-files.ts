@@ -21,21 +21,16 @@ const MEMBER_SCHEMA = z.object({
 const CLUSTER_PLAN_SCHEMA = z.object({
   cluster: z.string(),
   members: z.array(MEMBER_SCHEMA).readonly(),
-  /**
-   * Initial members that were decommissioned. They stay in the `--initial-cluster` of the other members, so
-   * that a smaller set of members can't bootstrap an empty cluster.
-   */
+  /** Initial members that were decommissioned. They stay in the `--initial-cluster` of the other members. Otherwise the remaining members, a smaller set, could bootstrap an empty cluster. */
   forgotten: z.array(MEMBER_SCHEMA).readonly().default([]),
+  /** The address of the cluster's witness, if it has one. */
   witness: z.string().optional(),
   /**
    * Earlier witness addresses. The cluster keeps using an earlier address until `quorate witness set` moves
    * the witness, so the members must still be able to write there.
    */
   formerWitnesses: z.array(z.string()).readonly().default([]),
-  /**
-   * Where the backups are stored. Missing in plans written by version 0.4.0 that keep the backups on the
-   * members' own disks.
-   */
+  /** Where the backups are stored. The field is missing if version 0.4.0 wrote the plan and the backups are kept on the members' own disks. */
   backupTarget: z.string().optional(),
 });
 
@@ -53,14 +48,15 @@ export const PLAN_FILE = "cluster.json";
  * The paths of the files that `quorate init` writes to the `admin/` directory and that other commands read.
  */
 export class AdminFiles {
-  readonly #path: string;
+  readonly #adminDirectory: string;
 
   constructor(path: string) {
-    this.#path = resolve(path);
+    this.#adminDirectory = resolve(path);
   }
 
+  /** The paths of the administrator's TLS files: the CA certificate, the client certificate and its key. */
   get certificate(): Readonly<Record<"cacert" | "cert" | "key", string>> {
-    const directory = join(this.#path, "certs", "clients", ADMINISTRATOR_NAME);
+    const directory = join(this.#adminDirectory, "certs", "clients", ADMINISTRATOR_NAME);
     return {
       cacert: join(directory, "ca.crt"),
       cert: join(directory, "client.crt"),
@@ -68,16 +64,18 @@ export class AdminFiles {
     };
   }
 
+  /** The path of the nkey file with which the administrator logs in to a broker. */
   get natsSecret(): string {
-    return join(this.#path, "broker", "credentials", `admin-${ADMINISTRATOR_NAME}.nkey`);
+    return join(this.#adminDirectory, "broker", "credentials", `admin-${ADMINISTRATOR_NAME}.nkey`);
   }
 
+  /** The path of the key that encrypts the backups. */
   get backupKey(): string {
-    return join(this.#path, SECRET_FILE_NAMES.backupKey);
+    return join(this.#adminDirectory, SECRET_FILE_NAMES.backupKey);
   }
 
   get s3Credentials(): string {
-    return join(this.#path, SECRET_FILE_NAMES.s3);
+    return join(this.#adminDirectory, SECRET_FILE_NAMES.s3);
   }
 
   /**
@@ -87,7 +85,7 @@ export class AdminFiles {
    * @throws {CommandError} The plan is corrupt.
    */
   readPlan(): ClusterPlan | undefined {
-    const file = join(this.#path, PLAN_FILE);
+    const file = join(this.#adminDirectory, PLAN_FILE);
     if (!existsSync(file)) return undefined;
     try {
       return CLUSTER_PLAN_SCHEMA.parse(JSON.parse(readSmallFile(file).toString()));

@@ -10,6 +10,7 @@ import { isIPv6 } from "node:net";
  */
 export const SECRET_FILE_NAMES = {
   tls: "tls",
+  /** The directory with the NATS credentials of applications. */
   applications: "credentials",
   backupKey: "backup.key",
   s3: "s3-credentials",
@@ -21,11 +22,9 @@ export const SECRET_FILE_NAMES = {
  */
 export const LOCAL_BACKUPS_DIRECTORY = "/var/lib/quorate-backups";
 export const DATA_DIRECTORY = "/var/lib/quorate/member";
-/**
- * The name of the member's systemd unit: the first in the release archive, the second in the Debian package.
- */
+/** The possible names of the member's systemd unit. The release archive uses "quorate-member", and the Debian package uses "quorate". */
 export const MEMBER_UNITS = ["quorate-member", "quorate"] as const;
-/** The file with the settings that `quorate restore` needs in addition to those of the units. */
+/** The file with the settings that `quorate restore` needs in addition to the settings in the systemd units. */
 export const RESTORE_SETTINGS_FILE = "restore.env";
 
 export function dropInPath(unit: string): string {
@@ -34,6 +33,7 @@ export function dropInPath(unit: string): string {
 
 export const PORTS = { clients: 2379, peers: 2380, metrics: 2381, nats: 4222 } as const;
 
+/** Returns the URL for the first host of a list. An IPv6 address is put in brackets. */
 export function urlOf(scheme: "https" | "tls", [host = ""]: readonly string[], port: number): string {
   return `${scheme}://${isIPv6(host) ? `[${host}]` : host}:${port}`;
 }

@@ -5,6 +5,7 @@ import { withoutZeros, type JsonObject } from "./output-format";
 
 export interface DifferenceFlags {
   readonly showSecrets?: boolean;
+  /** True to also show Kubernetes' leases, events, `status` and `managedFields`. */
   readonly showNoise?: boolean;
 }
 

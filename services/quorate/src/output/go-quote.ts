@@ -1,6 +1,7 @@
 import { UTF8_SEQUENCE } from "../terminal/arg-bytes";
 
 const PRINTABLE_CHARACTER = /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u;
+/** Go's short escape sequences for control characters. */
 const ESCAPES: Readonly<Record<string, string>> = {
   "\x07": "\\a",
   "\b": "\\b",
@@ -17,14 +18,14 @@ const ESCAPES: Readonly<Record<string, string>> = {
  */
 export function goQuoted(text: string | Uint8Array): string {
   const bytes = Buffer.from(text as Uint8Array).toString("latin1");
-  return `"${bytes.replace(UTF8_SEQUENCE, escapeSequence)}"`;
+  return `"${bytes.replace(UTF8_SEQUENCE, escapeUtf8Sequence)}"`;
 }
 
-function escapeSequence(part: string): string {
-  const firstByte = part.charCodeAt(0);
-  if (firstByte >= 0x20 && firstByte < 0x7f) return part.replace(/["\\]/g, "\\$&");
-  if (part.length === 1) return ESCAPES[part] ?? `\\x${toPaddedHex(firstByte, 2)}`;
-  const character = Buffer.from(part, "latin1").toString("utf8");
+function escapeUtf8Sequence(latin1Bytes: string): string {
+  const firstByte = latin1Bytes.charCodeAt(0);
+  if (firstByte >= 0x20 && firstByte < 0x7f) return latin1Bytes.replace(/["\\]/g, "\\$&");
+  if (latin1Bytes.length === 1) return ESCAPES[latin1Bytes] ?? `\\x${toPaddedHex(firstByte, 2)}`;
+  const character = Buffer.from(latin1Bytes, "latin1").toString("utf8");
   if (PRINTABLE_CHARACTER.test(character)) return character;
   const codePoint = character.codePointAt(0)!;
   return codePoint > 0xffff ? `\\U${toPaddedHex(codePoint, 8)}` : `\\u${toPaddedHex(codePoint, 4)}`;

@@ -9,7 +9,7 @@ import type {
 } from "@quorate/client";
 import type { Field } from "./output-format";
 
-// These functions return the same fields as `etcdctl -w fields` prints.
+// The functions in this file convert results to the fields that `etcdctl -w fields` prints.
 
 export function rangeFields({ header, keyValues, more, count }: RangeResult): Field[] {
   const keyFields = keyValues.flatMap((kv) => keyValueFields(kv));
@@ -42,14 +42,14 @@ function operationFields(result: OperationResult): Field[] {
   }
 }
 
-export function keyValueFields(kv: KeyValue, prefix = ""): Field[] {
+export function keyValueFields(kv: KeyValue, fieldNamePrefix = ""): Field[] {
   return [
-    [`${prefix}Key`, kv.key],
-    [`${prefix}CreateRevision`, kv.createRevision],
-    [`${prefix}ModRevision`, kv.modRevision],
-    [`${prefix}Version`, kv.version],
-    [`${prefix}Value`, kv.value],
-    [`${prefix}Lease`, kv.lease],
+    [`${fieldNamePrefix}Key`, kv.key],
+    [`${fieldNamePrefix}CreateRevision`, kv.createRevision],
+    [`${fieldNamePrefix}ModRevision`, kv.modRevision],
+    [`${fieldNamePrefix}Version`, kv.version],
+    [`${fieldNamePrefix}Value`, kv.value],
+    [`${fieldNamePrefix}Lease`, kv.lease],
   ];
 }
 

@@ -9,8 +9,7 @@ import type {
 } from "@quorate/client";
 import { withoutZeros, type Json, type JsonObject } from "./output-format";
 
-// These functions produce the same JSON as `etcdctl -w json`: the messages of etcd's API, without zero
-// values, and with bytes in base64.
+// The functions in this file produce the same JSON as `etcdctl -w json`: the messages of etcd's API, without zero values, and with bytes in base64.
 
 export function rangeJson(result: RangeResult): JsonObject {
   const { keyValues, more, count } = result;
@@ -30,7 +29,7 @@ export function deleteJson({ header, deleted, previous }: DeleteResult): JsonObj
 
 type ResponseNames = Readonly<Record<OperationResult["kind"], string>>;
 
-/** The names of the response fields, as etcdctl 3.4 prints them. */
+/** The JSON field names for the results of a transaction's operations, as etcdctl 3.4 prints them. */
 const RESPONSE_NAMES: ResponseNames = {
   put: "ResponsePut",
   range: "ResponseRange",
@@ -40,15 +39,15 @@ const RESPONSE_NAMES: ResponseNames = {
 
 export function transactionJson(
   { header, succeeded, results }: TransactionResult,
-  names: ResponseNames = RESPONSE_NAMES,
+  responseFieldNames: ResponseNames = RESPONSE_NAMES,
 ): JsonObject {
   const responses = results.map((result) => ({
-    Response: { [names[result.kind]]: operationJson(result, names) },
+    Response: { [responseFieldNames[result.kind]]: operationJson(result, responseFieldNames) },
   }));
   return { header: headerJson(header), ...withoutZeros({ succeeded, responses }) };
 }
 
-function operationJson(result: OperationResult, names: ResponseNames): Json {
+function operationJson(result: OperationResult, responseFieldNames: ResponseNames): Json {
   switch (result.kind) {
     case "put":
       return putJson(result);
@@ -57,7 +56,7 @@ function operationJson(result: OperationResult, names: ResponseNames): Json {
     case "delete":
       return deleteJson(result);
     case "txn":
-      return transactionJson(result, names);
+      return transactionJson(result, responseFieldNames);
   }
 }
 

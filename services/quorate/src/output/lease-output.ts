@@ -43,7 +43,7 @@ export function renderRenewal(
 export function renderTimeToLive(
   id: bigint,
   lease: LeaseTimeToLive | undefined,
-  wantsKeys: boolean,
+  showsAttachedKeys: boolean,
   format: OutputFormat,
   header: ResponseHeader,
 ): Uint8Array {
@@ -72,7 +72,7 @@ export function renderTimeToLive(
     case "simple": {
       if (lease === undefined) return textLine(`lease ${leaseText(id)} already expired`);
       const keyNames = keys.map((key) => Buffer.from(key).toString()).join(" ");
-      const attachedKeysText = wantsKeys ? `, attached keys([${keyNames}])` : "";
+      const attachedKeysText = showsAttachedKeys ? `, attached keys([${keyNames}])` : "";
       return textLine(
         `lease ${leaseText(id)} granted with TTL(${grantedSeconds}s), remaining(${remainingSeconds}s)${attachedKeysText}`,
       );

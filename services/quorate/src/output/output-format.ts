@@ -9,7 +9,7 @@ import { goQuoted } from "./go-quote";
  */
 export type OutputFormat = "simple" | "json" | "fields" | "table";
 
-const FORMATS: readonly string[] = ["simple", "json", "fields", "table"] satisfies OutputFormat[];
+const OUTPUT_FORMATS: readonly string[] = ["simple", "json", "fields", "table"] satisfies OutputFormat[];
 
 /**
  * Parses `-w`.
@@ -17,8 +17,8 @@ const FORMATS: readonly string[] = ["simple", "json", "fields", "table"] satisfi
  * @throws {CommandError} The format is unknown.
  */
 export function parseOutputFormat(text = "simple"): OutputFormat {
-  if (FORMATS.includes(text)) return text as OutputFormat;
-  throw usageError(`-w "${text}" is not one of ${FORMATS.join(", ")}.`, ToolExit.UNSUPPORTED);
+  if (OUTPUT_FORMATS.includes(text)) return text as OutputFormat;
+  throw usageError(`-w "${text}" is not one of ${OUTPUT_FORMATS.join(", ")}.`, ToolExit.UNSUPPORTED);
 }
 
 /**
@@ -63,7 +63,7 @@ export function* jsonLineChunks<T>(
   yield textLine("]}");
 }
 
-const CHUNK_BYTES = 64 * 1024;
+const OUTPUT_CHUNK_BYTES = 64 * 1024;
 
 /**
  * Renders the items one by one, and joins them into chunks that are large enough to be worth a system call.
@@ -77,7 +77,7 @@ export function* renderInChunks<T>(
   for (const [index, item] of items.entries()) {
     chunkParts.push(render(item, index));
     chunkBytes += chunkParts.at(-1)!.length;
-    if (chunkBytes < CHUNK_BYTES && index < items.length - 1) continue;
+    if (chunkBytes < OUTPUT_CHUNK_BYTES && index < items.length - 1) continue;
     yield Buffer.concat(chunkParts);
     chunkParts = [];
     chunkBytes = 0;
@@ -95,10 +95,10 @@ function jsonText(value: Json): string {
 
 /** Removes zero, empty and missing fields, as Go's `omitempty` does. */
 export function withoutZeros(fields: JsonObject): JsonObject {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => !isZero(value)));
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => !isZeroOrEmpty(value)));
 }
 
-function isZero(value: Json): boolean {
+function isZeroOrEmpty(value: Json): boolean {
   return isList(value) ? value.length === 0 : value !== null && !value;
 }
 
@@ -106,6 +106,7 @@ function isList(value: Json): value is readonly Json[] {
   return Array.isArray(value);
 }
 
+/** One line of the `-w fields` output format. */
 export type Field = readonly [name: string, value: string | Uint8Array | number | bigint | boolean];
 
 /** Renders the `-w fields` format: one line for each field, with strings in quotes. */
@@ -117,18 +118,15 @@ function fieldText(value: Field[1]): string {
   return typeof value === "string" || value instanceof Uint8Array ? goQuoted(value) : String(value);
 }
 
-/**
- * Renders the result of a command that etcdctl doesn't have. The simple format prints `sentence`, and the
- * other formats print `counts`.
- */
+/** Renders the result of a command that etcdctl doesn't have. The simple format prints `simpleFormatText`, and the other formats print `counts`. */
 export function renderCounts(
-  sentence: string,
+  simpleFormatText: string,
   counts: Readonly<Record<string, number>>,
   format: OutputFormat,
 ): Uint8Array {
   switch (format) {
     case "simple":
-      return textLine(sentence);
+      return textLine(simpleFormatText);
     case "json":
       return jsonLine(counts);
     case "fields":
@@ -164,20 +162,20 @@ export function table(columnTitles: readonly string[], rows: readonly (readonly 
   const [headerRow, ...bodyRows] = [columnTitles, ...rows].map((row) =>
     row.map((cell) => [cell].flat().map(printable)),
   );
-  const widths: number[] = [];
+  const columnWidths: number[] = [];
   for (const row of [headerRow!, ...bodyRows])
     row.forEach((lines, column) => {
-      widths[column] = lines.reduce(
+      columnWidths[column] = lines.reduce(
         (widest, line) => Math.max(widest, displayWidth(line)),
-        widths[column] ?? 0,
+        columnWidths[column] ?? 0,
       );
     });
   const borderLine = (left: string, middle: string, right: string): Uint8Array =>
-    Buffer.from(`${left}${widths.map((width) => "─".repeat(width + 2)).join(middle)}${right}\n`);
+    Buffer.from(`${left}${columnWidths.map((width) => "─".repeat(width + 2)).join(middle)}${right}\n`);
   const renderRow = (row: readonly (readonly string[])[]): Uint8Array => {
     let text = "";
-    for (let line = 0; line === 0 || row.some((lines) => line < lines.length); line += 1)
-      text += `│ ${widths.map((width, column) => padded(row[column]?.[line] ?? "", width)).join(" │ ")} │\n`;
+    for (let lineIndex = 0; lineIndex === 0 || row.some((lines) => lineIndex < lines.length); lineIndex += 1)
+      text += `│ ${columnWidths.map((width, column) => padToWidth(row[column]?.[lineIndex] ?? "", width)).join(" │ ")} │\n`;
     return Buffer.from(text);
   };
   const headerSeparator = bodyRows.length === 0 ? [] : [borderLine("├", "┼", "┤")];
@@ -190,7 +188,7 @@ export function table(columnTitles: readonly string[], rows: readonly (readonly 
   ]);
 }
 
-function padded(line: string, width: number): string {
+function padToWidth(line: string, width: number): string {
   return line + " ".repeat(width - displayWidth(line));
 }
 

@@ -17,6 +17,7 @@ export interface HexFlags {
   readonly hex?: boolean;
 }
 
+/** Every kind of result that can contain keys and values to print. */
 type AnyResult =
   PutResult | RangeResult | DeleteResult | TransactionResult | OperationResult | WatchEvent | KeyVersion;
 
@@ -38,16 +39,16 @@ export function resultEscaper(
   format: OutputFormat,
   isTerminal = process.stdout.isTTY,
 ): <T extends AnyResult>(result: T) => T {
-  const hex = wantsHex(flags);
-  if (format !== "simple" || !(hex || isTerminal)) return (result) => result;
-  return (result) => escapeResult(result, hex ? escapeAsHex : escapeForTerminal);
+  const printsHex = wantsHex(flags);
+  if (format !== "simple" || !(printsHex || isTerminal)) return (result) => result;
+  return (result) => escapeResult(result, printsHex ? escapeAsHex : escapeForTerminal);
 }
 
 type KeyValueEscaper = (kv: KeyValue) => { readonly key: string; readonly value: string };
 
-function escapeResult<T extends AnyResult>(result: T, escaping: KeyValueEscaper): T {
+function escapeResult<T extends AnyResult>(result: T, escaper: KeyValueEscaper): T {
   const escapeIfPresent = (kv: KeyValue | undefined): KeyValue | undefined =>
-    kv && escapeKeyValue(kv, escaping);
+    kv && escapeKeyValue(kv, escaper);
   return {
     ...result,
     ...("keyValue" in result && { keyValue: escapeIfPresent(result.keyValue) }),
@@ -58,7 +59,7 @@ function escapeResult<T extends AnyResult>(result: T, escaping: KeyValueEscaper)
         : escapeIfPresent(result.previous),
     }),
     ...("results" in result && {
-      results: result.results.map((nestedResult) => escapeResult(nestedResult, escaping)),
+      results: result.results.map((nestedResult) => escapeResult(nestedResult, escaper)),
     }),
   };
 }
@@ -69,8 +70,8 @@ export function valueLines({ keyValues }: RangeResult): Uint8Array {
   return Buffer.concat(keyValues.flatMap(({ value }) => [value, newline]));
 }
 
-function escapeKeyValue(kv: KeyValue, escaping: KeyValueEscaper): KeyValue {
-  const { key, value } = escaping(kv);
+function escapeKeyValue(kv: KeyValue, escaper: KeyValueEscaper): KeyValue {
+  const { key, value } = escaper(kv);
   const { createRevision, modRevision, version, lease } = kv;
   const bytes = { key: Buffer.from(key), value: Buffer.from(value) };
   return new KeyValue({ ...bytes, createRevision, modRevision, version, lease });
@@ -86,9 +87,9 @@ const escapeForTerminal: KeyValueEscaper = ({ keyText, text }) => ({
 });
 
 /** Escapes all bytes as `etcdctl --hex` prints them: `\x61\x62`. */
-const escapeAsHex: KeyValueEscaper = ({ key, value }) => ({ key: hexOf(key), value: hexOf(value) });
+const escapeAsHex: KeyValueEscaper = ({ key, value }) => ({ key: toHexEscapes(key), value: toHexEscapes(value) });
 
-function hexOf(bytes: Uint8Array): string {
+function toHexEscapes(bytes: Uint8Array): string {
   return bytes.toHex().replace(/../g, "\\x$&");
 }
 

@@ -7,6 +7,7 @@ import { usageError } from "./command-error";
 // valid UTF-8 is represented by the lone surrogate U+DC00 + byte. Valid text never contains a lone surrogate.
 
 const ESCAPED_BYTE_BASE = 0xdc00;
+/** Matches a lone surrogate that stands for a byte which isn't valid UTF-8. */
 const ESCAPED_BYTE = /([\udc80-\udcff])/u;
 const REPLACEMENT_CHARACTER = "\ufffd";
 
@@ -27,6 +28,7 @@ export function bytesToArg(bytes: Buffer): string {
     );
 }
 
+/** Converts one byte to a character of an argument. A byte outside ASCII becomes a lone surrogate. */
 export function byteToArg(byte: number): string {
   return String.fromCharCode(byte < 0x80 ? byte : ESCAPED_BYTE_BASE + byte);
 }
@@ -45,7 +47,7 @@ export function argToBytes(arg: string): Uint8Array {
  * Returns the arguments of this process with their original bytes. In `process.argv`, Node has replaced bytes
  * that aren't valid UTF-8 with U+FFFD.
  *
- * @throws {CommandError} Bytes may have been replaced, and the system doesn't provide the originals.
+ * @throws {CommandError} An argument contains U+FFFD, and the operating system doesn't provide the original bytes.
  */
 export function originalArgs(
   decodedArgs: readonly string[] = process.argv.slice(2),

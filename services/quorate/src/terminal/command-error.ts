@@ -21,10 +21,7 @@ export class CommandError extends Error {
   }
 }
 
-/**
- * A `CommandError` that relays an error message of the cluster. The usual advice for that cluster error is
- * printed after the message.
- */
+/** A `CommandError` whose message is an error that the cluster has returned. When the error is printed, advice on that cluster error follows the message. */
 export class RelayedError extends CommandError {}
 
 /** The exit codes of etcdctl and etcdutl. */

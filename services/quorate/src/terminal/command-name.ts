@@ -5,7 +5,7 @@ import { argToBytes } from "./arg-bytes";
 
 export interface CommandEnvironment {
   readonly env: NodeJS.ProcessEnv;
-  /** The directory that contains `services`. */
+  /** The root of the checkout or package, which contains the `services` directory. */
   readonly root: string;
 }
 

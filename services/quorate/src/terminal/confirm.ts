@@ -12,9 +12,9 @@ export async function confirm(question: string): Promise<void> {
       "There is no terminal to ask, so nothing was changed. --yes goes on without asking.",
     );
   process.stderr.write(question);
-  const lines = createInterface({ input: process.stdin, terminal: false });
-  const line = await lines[Symbol.asyncIterator]().next();
-  lines.close();
-  if (line.done === true || !/^y(?:es)?$/i.test(line.value.trim()))
+  const inputLines = createInterface({ input: process.stdin, terminal: false });
+  const answer = await inputLines[Symbol.asyncIterator]().next();
+  inputLines.close();
+  if (answer.done === true || !/^y(?:es)?$/i.test(answer.value.trim()))
     throw new CommandError("Nothing was changed.");
 }

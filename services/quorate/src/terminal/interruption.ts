@@ -11,9 +11,9 @@ const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
  */
 export async function interruptible(action: (signal: AbortSignal) => Promise<number>): Promise<number> {
   const abortController = new AbortController();
-  let exitCode = 0;
+  let exitCodeAfterSignal = 0;
   const interrupt = (signalName: NodeJS.Signals): void => {
-    exitCode = signalExitCode(signalName);
+    exitCodeAfterSignal = signalExitCode(signalName);
     abortController.abort();
   };
   for (const name of STOP_SIGNALS) process.on(name, interrupt);
@@ -21,7 +21,7 @@ export async function interruptible(action: (signal: AbortSignal) => Promise<num
     return await action(abortController.signal);
   } catch (error) {
     const isCancelled = error instanceof QuorateError && error.code === "CANCELLED";
-    if (abortController.signal.aborted && isCancelled) return exitCode;
+    if (abortController.signal.aborted && isCancelled) return exitCodeAfterSignal;
     throw error;
   } finally {
     for (const name of STOP_SIGNALS) process.off(name, interrupt);

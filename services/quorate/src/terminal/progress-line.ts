@@ -1,19 +1,17 @@
 import { durationText } from "@quorate/inspection";
 
-type Output = Pick<NodeJS.WriteStream, "isTTY" | "write">;
+type ProgressStream = Pick<NodeJS.WriteStream, "isTTY" | "write">;
 
-/**
- * The minimum time between two progress updates: on a terminal, where one line is overwritten, and in a log,
- * where each update adds a line.
- */
+/** The minimum time between two progress updates on a terminal, where each update overwrites the same line. */
 const TERMINAL_INTERVAL_MS = 200;
+/** The minimum time between two progress updates in a log, where each update adds a line. */
 const LOG_INTERVAL_MS = 10_000;
 /**
  * The remaining time is estimated only after a step has run this long. A shorter sample says too little about
  * the rate.
  */
 const ESTIMATE_AFTER_MS = 1000;
-const BAR_WIDTH = 20;
+const BAR_WIDTH_CHARACTERS = 20;
 
 /**
  * Shows the progress of a long command and the time left: as a bar on a terminal, and as an occasional line
@@ -30,7 +28,7 @@ export class ProgressBar {
   #fractionDone = 0;
 
   constructor(
-    private readonly output: Output,
+    private readonly output: ProgressStream,
     private readonly now = (): number => performance.now(),
   ) {
     this.#lastShownAt = now();
@@ -39,22 +37,22 @@ export class ProgressBar {
   /**
    * Updates the progress.
    *
-   * @param fraction From 0 to 1; 0 if it is unknown. If it decreases, a new step has begun.
+   * @param fractionDone From 0 to 1; 0 if it is unknown. If it decreases, a new step has begun.
    */
-  show(label: string, fraction: number): void {
+  show(label: string, fractionDone: number): void {
     const { isTTY } = this.output;
     const now = this.now();
-    if (this.#stepStart === undefined || fraction < this.#fractionDone || this.#fractionDone === 0)
-      this.#stepStart = { timeMs: now, fraction };
-    const hasJustCompleted = fraction >= 1 && this.#fractionDone < 1 && this.#isBarOnScreen;
-    this.#fractionDone = fraction;
+    if (this.#stepStart === undefined || fractionDone < this.#fractionDone || this.#fractionDone === 0)
+      this.#stepStart = { timeMs: now, fraction: fractionDone };
+    const hasJustCompleted = fractionDone >= 1 && this.#fractionDone < 1 && this.#isBarOnScreen;
+    this.#fractionDone = fractionDone;
     if (now - this.#lastShownAt < (isTTY ? TERMINAL_INTERVAL_MS : LOG_INTERVAL_MS) && !hasJustCompleted)
       return;
     this.#lastShownAt = now;
     this.#isBarOnScreen = isTTY;
-    const bar = "#".repeat(Math.floor(fraction * BAR_WIDTH)).padEnd(BAR_WIDTH, "-");
-    const percent = String(Math.floor(fraction * 100)).padStart(3);
-    const text = fraction === 0 ? label : `[${bar}] ${percent} % ${label}${this.#formatTimeLeft(now)}`;
+    const bar = "#".repeat(Math.floor(fractionDone * BAR_WIDTH_CHARACTERS)).padEnd(BAR_WIDTH_CHARACTERS, "-");
+    const percent = String(Math.floor(fractionDone * 100)).padStart(3);
+    const text = fractionDone === 0 ? label : `[${bar}] ${percent} % ${label}${this.#formatTimeLeft(now)}`;
     this.output.write(isTTY ? `\r${text}\x1b[K` : `${text}\n`);
   }
 
@@ -84,12 +82,14 @@ export class ProgressLine {
   #doneCount = 0;
 
   constructor(
-    output: Output,
+    output: ProgressStream,
+    /** The name of the counted items, in the plural. */
     private readonly unit = "keys",
   ) {
     this.#bar = new ProgressBar(output);
   }
 
+  /** Adds `count` to the number of finished items, and shows the progress. */
   add(label: string, count: number, total: number): void {
     this.set(label, this.#doneCount + count, total);
   }

@@ -7,9 +7,12 @@ export interface Terminal {
 }
 
 const TERMINAL_PATH = "/dev/tty";
+/** The keystrokes that end the input: carriage return, line feed and Ctrl-D. */
 const ENTER_KEYS: ReadonlySet<string> = new Set(["\r", "\n", "\x04"]);
 const BACKSPACE_KEYS: ReadonlySet<string> = new Set(["\b", "\x7f"]);
+/** Ctrl-U. */
 const ERASE_LINE_KEY = "\x15";
+/** Ctrl-C. */
 const INTERRUPT_KEY = "\x03";
 
 /**
@@ -24,21 +27,21 @@ export async function withTerminal<T>(action: (terminal: Terminal) => Promise<T>
   } catch {
     return undefined;
   }
-  const input = new ReadStream(terminalDescriptor);
-  input.setRawMode(true);
+  const terminalInput = new ReadStream(terminalDescriptor);
+  terminalInput.setRawMode(true);
   const reader = new SecretReader({
     write: (text) => void writeSync(terminalDescriptor, text),
     interrupt: () => {
-      input.setRawMode(false);
+      terminalInput.setRawMode(false);
       process.kill(process.pid, "SIGINT");
     },
   });
-  input.setEncoding("utf8").on("data", (text: string) => reader.onInput(text));
+  terminalInput.setEncoding("utf8").on("data", (text: string) => reader.onInput(text));
   try {
     return await action(reader);
   } finally {
-    input.setRawMode(false);
-    input.destroy();
+    terminalInput.setRawMode(false);
+    terminalInput.destroy();
   }
 }
 
@@ -65,18 +68,18 @@ export class SecretReader implements Terminal {
   }
 
   onInput(text: string): void {
-    for (const key of text) this.#pendingKeystrokes.push(key);
+    for (const keystroke of text) this.#pendingKeystrokes.push(keystroke);
     this.#processKeystrokes();
   }
 
   #processKeystrokes(): void {
     while (this.#resolvePrompt !== undefined && this.#pendingKeystrokes.length > 0) {
-      const key = this.#pendingKeystrokes.shift()!;
-      if (ENTER_KEYS.has(key)) this.#finishPrompt();
-      else if (key === INTERRUPT_KEY) this.dependencies.interrupt();
-      else if (key === ERASE_LINE_KEY) this.#typedCharacters = [];
-      else if (BACKSPACE_KEYS.has(key)) this.#typedCharacters.pop();
-      else this.#typedCharacters.push(key);
+      const keystroke = this.#pendingKeystrokes.shift()!;
+      if (ENTER_KEYS.has(keystroke)) this.#finishPrompt();
+      else if (keystroke === INTERRUPT_KEY) this.dependencies.interrupt();
+      else if (keystroke === ERASE_LINE_KEY) this.#typedCharacters = [];
+      else if (BACKSPACE_KEYS.has(keystroke)) this.#typedCharacters.pop();
+      else this.#typedCharacters.push(keystroke);
     }
   }
 

@@ -11,8 +11,8 @@ export function parseRate(text: string): number {
   const [, amountText, unit = ""] = /^(\d+(?:\.\d+)?) ?([kmg]?)(?:i?b)?(?:\/s)?$/i.exec(text) ?? [];
   if (amountText === undefined)
     throw usageError(`--rate "${text}" is no number of bytes, such as 500KiB or 100MiB.`);
-  const rate = Number(amountText) * BYTES_PER_UNIT[unit.toLowerCase()]!;
-  if (rate > 0 && rate < BYTES_PER_UNIT["k"]!)
+  const bytesPerSecond = Number(amountText) * BYTES_PER_UNIT[unit.toLowerCase()]!;
+  if (bytesPerSecond > 0 && bytesPerSecond < BYTES_PER_UNIT["k"]!)
     throw usageError(`--rate "${text}" is less than 1KiB. Did you mean ${amountText}MiB?`);
-  return rate || Infinity;
+  return bytesPerSecond || Infinity;
 }

@@ -1,8 +1,8 @@
-export function timeText(time: number): string {
-  return new Date(time).toISOString();
+export function timeText(epochMs: number): string {
+  return new Date(epochMs).toISOString();
 }
 
 /** Formats a time in ISO 8601 without milliseconds, for tables. */
-export function secondText(time: number): string {
-  return timeText(time).replace(/\.\d+/, "");
+export function secondText(epochMs: number): string {
+  return timeText(epochMs).replace(/\.\d+/, "");
 }

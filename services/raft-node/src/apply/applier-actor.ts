@@ -31,48 +31,43 @@ import type {
 import { internalFailure } from "../messages/node-responses";
 
 export interface ApplierOptions extends ReadExecutorOptions, PartEncoderOptions, ApplyMemoryLimits {
-  /** The maximum number of bytes that the pool of response buffers keeps. See `MemoryBudget`. */
+  /** The maximum number of bytes that the pool of reusable response buffers keeps. See `MemoryBudget`. */
   readonly responsePoolBytes?: number;
   readonly clusterId: bigint;
   readonly memberId: MemberId;
+  /** The step size and pauses of background work, such as physical compaction and hashes. */
   readonly background: BackgroundWorkOptions;
-  /**
-   * The applied state is synced to disk after `syncEntries` entries, or after `syncBytes` bytes of entries.
-   * The Raft log may then drop these entries.
-   */
+  /** The applied state is synced to disk after this many entries. The Raft log may then drop these entries. */
   readonly syncEntries: number;
+  /** The applied state is also synced to disk after this many bytes of entries. */
   readonly syncBytes: number;
   /**
    * The scrub (a background scan for corruption) reads every row once within this many milliseconds.
    * `undefined` turns the scrub off.
    */
   readonly scrubIntervalMs?: number | undefined;
-  /**
-   * The index of a failing entry whose requests an operator has decided to skip. See {@link
-   * EntryApplierOptions.voidEntry}.
-   */
+  /** The index of a log entry that fails to apply, if an operator has decided to skip its failing requests. See {@link EntryApplierOptions.voidEntry}. */
   readonly voidEntry?: number | undefined;
-  /**
-   * Entries up to this index may have been applied before a power loss. See {@link
-   * EntryApplierOptions.mayHaveAppliedUpTo}.
-   */
+  /** Entries up to this index may have been applied already, although the state lacks them: a power loss can undo the state's last writes. */
   readonly mayHaveAppliedUpTo: number;
 }
 
 export interface ApplierDependencies {
   readonly state: AppliedState;
   readonly snapshots: SnapshotHandler;
+  /** Stores on disk which entry this member has reported as impossible to apply. */
   readonly holdMarkers: HoldMarkerStore;
   readonly crashDetector: ApplyCrashDetector;
+  /** Receives the applier's responses and progress reports. */
   readonly reports: ActorRef<ApplierReport>;
   readonly clock: Clock;
   /** Paces background work. `snapshots` must use the same instance. */
   readonly background: BackgroundPace;
   /** Collects this thread's metrics. Default: meters that nobody reads. */
   readonly meters?: ThreadMeters;
-  /** Called after a write to the state. See `EntryApplierDependencies`. */
+  /** Called between the writes of a long apply, so that garbage can be collected. See `EntryApplierDependencies`. */
   readonly written?: () => void;
-  /** The memory that is available for the cache. See `CacheSizerDependencies`. */
+  /** The memory that is available for the cache of key-values. See `CacheSizerDependencies`. */
   readonly cacheHeadroom?: CacheHeadroom | undefined;
 }
 
@@ -82,7 +77,7 @@ type ReadMessage = Extract<ApplierMessage, { kind: "read" | "lease-list" | "leas
  * How often the applier asks RocksDB for the database's size on disk. Each query costs a RocksDB property
  * call, and no caller needs a fresher value.
  */
-const DATABASE_SIZE_EVERY_MS = 1000;
+const DATABASE_SIZE_QUERY_INTERVAL_MS = 1000;
 
 /**
  * Applies committed entries, and answers reads. Each run through the mailbox writes one RocksDB batch, or
@@ -95,15 +90,19 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   /** The write batch with which `#sync` stores the applied index. */
   #syncBatch: KeyValueBatch<StateColumn>;
   readonly #resultEncoder: ResultEncoder;
+  /** Encodes large responses in several parts, as the parts are requested. */
   readonly #partEncoder: PartEncoder;
   #pendingApplies: ApplyMessage[] = [];
   #pendingReads: ReadMessage[] = [];
+  /** Encodes the events of applied batches for the watch fan-outs, and answers their requests for past events. */
   readonly #watchFeed: FeedSource;
+  /** Tracks the old revisions that the watch fan-outs still need, so that compaction keeps them. */
   readonly #retainedHistory: RetainedHistory;
   readonly #backgroundWork: BackgroundWork;
   readonly #cacheSizer: CacheSizer;
   readonly #bufferPool: ResponseBufferPool;
   readonly #readExecutor: ReadExecutor;
+  /** The background scan that looks for corruption. `undefined` if it is turned off. */
   readonly #scrub: Scrub | undefined;
   #unsyncedEntries = 0;
   #unsyncedBytes = 0;
@@ -223,6 +222,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     this.#pauseStateUsers();
   }
 
+  /** Pauses every component that reads or writes the state database. */
   #pauseStateUsers(): void {
     this.#partEncoder.pause();
     this.#backgroundWork.pause();
@@ -238,10 +238,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     this.#serveHistoryRequest();
   }
 
-  /**
-   * Called after a snapshot has replaced the state. Waiting messages are handled in a new turn, because
-   * opening the state may have taken long.
-   */
+  /** Called after a snapshot has replaced the state. Opening the new state may have taken long, so the waiting messages are handled in a new event loop turn. */
   #onSnapshotInstalled(): void {
     this.#entryApplier.stateReplaced();
     this.#retainedHistory.clear();
@@ -291,14 +288,14 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     for (const { entries: messageEntries } of messages)
       for (const { data } of messageEntries) this.#unsyncedBytes += data.length;
     const { syncEntries, syncBytes } = this.options;
-    const isSyncing = this.#unsyncedEntries >= syncEntries || this.#unsyncedBytes >= syncBytes;
-    const reportFields = { position, databaseBytes, condition, leases, effectHashes, isSyncing };
+    const isSyncDue = this.#unsyncedEntries >= syncEntries || this.#unsyncedBytes >= syncBytes;
+    const reportFields = { position, databaseBytes, condition, leases, effectHashes, isSyncing: isSyncDue };
     const report = { kind: "applied", ...reportFields } as const;
     pendingReports.push(membership === undefined ? report : { ...report, membership });
     reports.tell(
       pendingReports.length === 1 ? pendingReports[0]! : { kind: "together", reports: pendingReports },
     );
-    if (isSyncing) this.#sync();
+    if (isSyncDue) this.#sync();
   }
 
   /**
@@ -333,18 +330,18 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     { outcomes, costs }: ApplyResult,
   ): EntryResponse[] {
     const responses: EntryResponse[] = [];
-    let entryOffset = 0;
+    let entryIndexInBatch = 0;
     for (const message of messages) {
       const pendingResponseByIndex = new Map(message.awaited.map((pending) => [pending.index, pending]));
       for (const entry of message.entries) {
-        const { commands } = entries[entryOffset]!;
+        const { commands } = entries[entryIndexInBatch]!;
         if (commands.some((command) => command.kind === "compact")) this.#backgroundWork.compact();
         const pendingResponse = pendingResponseByIndex.get(entry.index);
         if (pendingResponse !== undefined) {
-          const context = { answerAs: pendingResponse.answerAs, raftTerm: message.raftTerm };
-          responses.push(this.#encodeResponse(context, entry, outcomes[entryOffset]!, costs));
+          const responseContext = { answerAs: pendingResponse.answerAs, raftTerm: message.raftTerm };
+          responses.push(this.#encodeResponse(responseContext, entry, outcomes[entryIndexInBatch]!, costs));
         }
-        entryOffset += 1;
+        entryIndexInBatch += 1;
       }
     }
     return responses;
@@ -406,7 +403,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
 
   #sizeOnDisk(): number {
     const now = this.dependencies.clock.now();
-    if (now - this.#databaseSizeMeasuredAt >= DATABASE_SIZE_EVERY_MS) {
+    if (now - this.#databaseSizeMeasuredAt >= DATABASE_SIZE_QUERY_INTERVAL_MS) {
       this.#databaseSizeMeasuredAt = now;
       this.#databaseBytes = this.dependencies.state.store.sizeBytes();
     }

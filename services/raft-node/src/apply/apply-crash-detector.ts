@@ -14,10 +14,7 @@ export interface ApplyCrashDetector {
    * Entries are then applied one at a time, to find the entry at fault.
    */
   readonly isSingleStepping: boolean;
-  /**
-   * Records that the entry at `index` is about to be applied, and returns whether this entry has already
-   * crashed the process too often. Must be called before each entry while `isSingleStepping` is true.
-   */
+  /** Records that the entry at `index` is about to be applied. Returns true if this entry has already crashed the process too often. Must be called before each entry while entries are applied one at a time (`isSingleStepping`). */
   recordAttemptAndCheckCrashLoop(index: number): boolean;
   /**
    * Records that the entry of the last `recordAttemptAndCheckCrashLoop` call has failed without crashing the
@@ -39,17 +36,13 @@ const CRASHES_MAX = 2;
 const SINGLE_STEP_ENTRIES = 1000;
 
 const CRASH_RECORD = z.object({
-  /**
-   * `applied` is the applied index at the last process start. `starts` counts the consecutive starts at that
-   * index.
-   */
+  /** The applied index at the last process start. */
   applied: z.int(),
+  /** The number of consecutive process starts at the applied index `applied`. */
   starts: z.int(),
-  /**
-   * `trying` is the index of the last entry that was tried while single-stepping. `deaths` counts how often
-   * the process had crashed at that entry before.
-   */
+  /** `trying` is the index of the last entry that was tried while entries were applied one at a time. -1 means none. */
   trying: z.int(),
+  /** How often the process has already crashed at the entry with the index `trying`. */
   deaths: z.int(),
 });
 type CrashRecord = z.infer<typeof CRASH_RECORD>;
@@ -66,15 +59,15 @@ export class FileApplyCrashDetector implements ApplyCrashDetector {
   readonly #appliedAtStart: number;
   #record: CrashRecord;
 
-  /** @param applied The applied index at this start. */
-  constructor(directory: string, applied: number) {
+  /** @param appliedIndex The applied index at the start of this process. */
+  constructor(directory: string, appliedIndex: number) {
     this.#path = join(directory, CRASHES_FILE);
-    this.#appliedAtStart = applied;
+    this.#appliedAtStart = appliedIndex;
     const previousRecord = tryReadJsonFile(this.#path, CRASH_RECORD_JSON) ?? EMPTY_RECORD;
-    const crashedAtNextEntry = previousRecord.trying === applied + 1;
+    const crashedAtNextEntry = previousRecord.trying === appliedIndex + 1;
     this.#record = {
-      applied,
-      starts: previousRecord.applied === applied ? previousRecord.starts + 1 : 1,
+      applied: appliedIndex,
+      starts: previousRecord.applied === appliedIndex ? previousRecord.starts + 1 : 1,
       trying: crashedAtNextEntry ? previousRecord.trying : -1,
       deaths: crashedAtNextEntry ? previousRecord.deaths + 1 : 0,
     };

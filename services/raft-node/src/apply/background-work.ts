@@ -26,7 +26,7 @@ import {
 export interface BackgroundWorkOptions {
   /** The maximum work of one background step, measured in rows of ordinary size. */
   readonly rowsPerStep: number;
-  /** The pause after a step while the member has clients. */
+  /** The pause after a background step while the member is busy with client requests. */
   readonly stepPauseMs: number;
   /** The options for throttling physical compaction. Default: compaction runs at full speed. */
   readonly pace?: CompactionPaceOptions | undefined;
@@ -46,10 +46,11 @@ export interface BackgroundWorkDependencies {
    * The old revisions that watch fan-outs still need, which compaction must not delete yet. Default: none.
    */
   readonly retainedHistory?: Pick<RetainedHistory, "compactRevision">;
-  /** The oldest revision that unfinished large responses still read. Default: there are no such responses. */
+  /** Large responses are sent in parts. `neededRevision` is the oldest revision that an unfinished response still reads. Default: there are no such responses. */
   readonly responses?: { readonly neededRevision: number };
   readonly reports: ActorRef<CompactionReport | MaintenanceReport | ResponseFailedReport>;
   readonly clock: Clock;
+  /** Decides how long to pause between background steps. */
   readonly background: BackgroundPace;
   readonly meters: Pick<ThreadMeters, "keysCounted">;
 }
@@ -68,14 +69,16 @@ interface HashJob {
   readonly deadline: number;
 }
 
-/** The running hash, and how its result is encoded. */
+/** The hash that is being computed, the request that asked for it, and the function that encodes the result. */
 interface RunningHash {
   readonly hasher: IncrementalHash;
   readonly job: HashJob;
   readonly encode: (hash: number) => Uint8Array;
 }
 
+/** A request that waits until this member has physically compacted the store up to `revision`. */
 interface CompactionWaiter {
+  /** The id of the request. */
   readonly id: number;
   readonly revision: Revision;
   /** The timer that fails the waiting request, in case this member never finishes the compaction. */
@@ -83,9 +86,7 @@ interface CompactionWaiter {
 }
 
 /**
- * Work that the applier does in small steps beside its main work: physical compaction, hashes, and counting
- * keys and their sizes. Between two steps batches are applied and reads answered, so these wait for one step
- * at most. Compaction and hashes take turns, at the pace of {@link BackgroundPace}.
+ * Work that the applier does in small steps beside its main work: physical compaction, hashes, and counting keys and their sizes. Between two steps, the applier applies entries and answers reads. So entries and reads wait for one step at most. Compaction and hashes take turns, at the pace of {@link BackgroundPace}.
  *
  * After a restart an interrupted compaction goes on. Interrupted hashes are lost.
  */
@@ -101,6 +102,7 @@ export class BackgroundWork {
   readonly #compactionWaiters = new Set<CompactionWaiter>();
   #scheduledStep: { readonly timer: Timer; readonly dueAt: number } | undefined;
   readonly #compactionPace: CompactionPace | undefined;
+  /** Alternates with each step, so that hashing and compaction take turns. */
   #shouldHashNext = false;
   #isPaused = false;
   readonly #keyCounter: KeyCounter;
@@ -119,7 +121,7 @@ export class BackgroundWork {
       reportFailure: (error) => reportResponseFailure(reports, "the size of a prefix", error),
     });
     this.#isCompacting = true; // the first step finds out whether a compaction was interrupted
-    this.#schedule();
+    this.#scheduleStep();
   }
 
   /** Called after the store has changed. */
@@ -132,7 +134,7 @@ export class BackgroundWork {
   compact(): void {
     if (!this.#isCompacting) this.#compactionPace?.startPacing(this.dependencies.clock.now());
     this.#isCompacting = true;
-    this.#schedule();
+    this.#scheduleStep();
   }
 
   /** Called before a snapshot replaces the state. A running hash starts again on the new state. */
@@ -168,21 +170,21 @@ export class BackgroundWork {
         const waiter: CompactionWaiter = { id, revision: query.revision, timeout };
         this.#compactionWaiters.add(waiter);
         this.#respondToWaiters();
-        return this.#schedule();
+        return this.#scheduleStep();
       }
       case "hash":
       case "hash-kv":
       case "hash-state":
         if (this.#hashQueue.length >= QUEUED_HASHES_MAX) return this.#refuse(message);
         this.#hashQueue.push({ message: { ...message, query }, deadline });
-        return this.#schedule();
+        return this.#scheduleStep();
       case "usage": {
-        const isAdded = this.#usageQueries.add({
+        const isAccepted = this.#usageQueries.add({
           ...query,
           deadline,
           respond: (result) => this.#respond(id, result),
         });
-        return isAdded ? this.#schedule() : this.#refuse(message);
+        return isAccepted ? this.#scheduleStep() : this.#refuse(message);
       }
       case "queues":
         return this.#countQueues(message);
@@ -191,10 +193,7 @@ export class BackgroundWork {
     }
   }
 
-  /**
-   * Counts the jobs of each work queue. The request is refused until the background scan has counted all
-   * keys. Before that, the list of queue names is incomplete, and one count could read any number of keys.
-   */
+  /** Counts the jobs of each work queue. The request is refused until the background scan has counted all keys. Before that, the list of queue names is incomplete, and counting a queue's jobs could require reading any number of keys. */
   #countQueues(message: MaintenanceMessage): void {
     const { state, reports } = this.dependencies;
     if (this.#isPaused || state.stateMachine.keyCount === undefined || state.stateMachine.isUnfinished)
@@ -209,9 +208,9 @@ export class BackgroundWork {
     }
   }
 
-  #schedule(waitMs = 0): void {
+  #scheduleStep(minDelayMs = 0): void {
     const { clock, background } = this.dependencies;
-    const delayMs = Math.max(waitMs, background.pauseMs);
+    const delayMs = Math.max(minDelayMs, background.pauseMs);
     const dueAt = clock.now() + delayMs;
     if (this.#scheduledStep !== undefined && this.#scheduledStep.dueAt <= dueAt) return;
     this.#scheduledStep?.timer.cancel();
@@ -222,20 +221,20 @@ export class BackgroundWork {
     this.#scheduledStep = undefined;
     if (this.#isPaused) return;
     const { rowsPerStep, stepPauseMs } = this.options;
-    const waitMs = this.#compactionWaitMs();
-    const shouldCompact = this.#isCompacting && (waitMs ?? 0) === 0;
+    const compactionWaitMs = this.#compactionWaitMs();
+    const shouldCompact = this.#isCompacting && (compactionWaitMs ?? 0) === 0;
     if (this.#isHashing && (this.#shouldHashNext || !shouldCompact)) this.#tryHashStep();
     else if (shouldCompact)
       this.#tryCompactionStep(
-        waitMs === undefined ? rowsPerStep : Math.ceil(rowsPerStep * PACED_WORK_FRACTION),
+        compactionWaitMs === undefined ? rowsPerStep : Math.ceil(rowsPerStep * PACED_WORK_FRACTION),
       );
     this.#shouldHashNext = !this.#shouldHashNext;
     this.#usageQueries.step(rowsPerStep);
     if (this.#isHashing && !this.#isCompacting && this.#usageQueries.isIdle)
-      this.#schedule(this.dependencies.background.reserveBulkPauseMs());
-    else if (this.#isHashing || !this.#usageQueries.isIdle) this.#schedule();
+      this.#scheduleStep(this.dependencies.background.reserveBulkPauseMs());
+    else if (this.#isHashing || !this.#usageQueries.isIdle) this.#scheduleStep();
     else if (this.#isCompacting)
-      this.#schedule(Math.max(this.#compactionWaitMs() ?? 0, this.#isCompactionBlocked ? stepPauseMs : 0));
+      this.#scheduleStep(Math.max(this.#compactionWaitMs() ?? 0, this.#isCompactionBlocked ? stepPauseMs : 0));
   }
 
   get #isHashing(): boolean {
@@ -266,20 +265,20 @@ export class BackgroundWork {
    * Runs one step of physical compaction. If the step throws, physical compaction stops until the next
    * logical compaction.
    */
-  #tryCompactionStep(work: number): void {
+  #tryCompactionStep(rowsMax: number): void {
     const { clock } = this.dependencies;
     const startedAt = clock.now();
     try {
-      this.#compactionStep(work);
+      this.#compactionStep(rowsMax);
       this.#compactionPace?.recordStep(startedAt, clock.now());
     } catch (error) {
       reportResponseFailure(this.dependencies.reports, "a step of compaction", error);
       this.#isCompacting = false;
-      this.dependencies.state.reload(); // the step has updated counters in memory, but not in the store
+      this.dependencies.state.reload(); // the failed step has changed counters in memory but not in the store, so read them again
     }
   }
 
-  #compactionStep(work: number): void {
+  #compactionStep(rowsMax: number): void {
     const { state, reports, retainedHistory, responses } = this.dependencies;
     const { stateMachine, store } = state;
     const compactedBeforeStep = stateMachine.physicallyCompacted;
@@ -292,7 +291,7 @@ export class BackgroundWork {
     if (this.#isCompactionBlocked) return;
     const batch = store.batch();
     this.#isCompacting =
-      stateMachine.compactStep(batch, work, targetRevision) || targetRevision < compactRevision;
+      stateMachine.compactStep(batch, rowsMax, targetRevision) || targetRevision < compactRevision;
     // A client that waits for the compaction must get its response only when the result is durable, as in
     // etcd.
     const isAwaited =
@@ -331,7 +330,11 @@ export class BackgroundWork {
     this.#respond(job.message.id, result);
   }
 
-  /** @returns `undefined` if the request was answered at once. */
+  /**
+   * Starts the hash that `job` asks for.
+   *
+   * @returns `undefined` if the hash can't start. The request has then been answered with the failure.
+   */
   #beginHash(job: HashJob): RunningHash | undefined {
     const { encoder } = this.dependencies;
     const { stateMachine } = this.dependencies.state;

@@ -3,7 +3,7 @@ import type { CacheBudget } from "@quorate/memory";
 import type { StateMachine } from "@quorate/state-machine";
 import type { BackgroundPace } from "../disk/background-pace";
 
-/** The memory that the process has for the cache. */
+/** The memory that the process has for the cache of key-values. `bytesMin` is the size that the cache may always have. `freeBytes` is how much memory must stay free for the cache to grow. */
 export interface CacheHeadroom extends Pick<CacheBudget, "bytesMin" | "freeBytes"> {
   /**
    * How many more bytes the process may allocate before it is short of memory. Negative if it is short
@@ -17,11 +17,11 @@ export interface CacheSizerDependencies {
   readonly state: { readonly stateMachine: Pick<StateMachine, "cache"> };
   readonly clock: Clock;
   readonly background: Pick<BackgroundPace, "scheduleStep">;
-  /** Default: the cache may always have its largest size. */
+  /** The memory that is available for the cache. Default: the cache may always have its largest size. */
   readonly cacheHeadroom?: CacheHeadroom | undefined;
 }
 
-const RESIZE_EVERY_MS = 1000;
+const CACHE_RESIZE_INTERVAL_MS = 1000;
 
 /**
  * Lets the cache of key-values grow into free memory, and makes it give memory back when the process is short
@@ -61,16 +61,13 @@ export class CacheSizer {
     const { clock, cacheHeadroom } = this.dependencies;
     if (cacheHeadroom === undefined) return;
     this.#setLimit(cacheHeadroom);
-    this.#resizeTimer ??= setAlignedInterval(clock, RESIZE_EVERY_MS, () => {
+    this.#resizeTimer ??= setAlignedInterval(clock, CACHE_RESIZE_INTERVAL_MS, () => {
       this.#setLimit(cacheHeadroom);
       this.trim();
     });
   }
 
-  /**
-   * Sets the cache's limit from the free memory. While the headroom is between 0 and `freeBytes` the limit
-   * doesn't change, so that short-lived garbage doesn't make the cache evict and reload rows.
-   */
+  /** Sets the cache's limit from the headroom: the bytes that the process may still allocate before it is short of memory. While the headroom is between 0 and `freeBytes`, the limit doesn't change. Otherwise short-lived garbage would make the cache evict and reload rows. */
   #setLimit({ bytesMin, freeBytes, headroomBytes }: CacheHeadroom): void {
     const { cache } = this.dependencies.state.stateMachine;
     if (cache !== this.#limitedCache) cache.limit = bytesMin;

@@ -8,13 +8,13 @@ import { decodeCommandBatch, decodeMembershipEntry } from "@quorate/wire";
  * gets an empty list of results. Every member treats such an entry alike, because all members have the same
  * bytes.
  *
- * @throws {UnsupportedVersionError} only newer builds know the kind of the entry.
+ * @throws {UnsupportedVersionError} Only newer builds know the kind of the entry.
  */
 export function decodeCommittedEntry(entry: Entry): CommittedEntry {
   return { index: entry.index, term: entry.term, commands: decodeCommands(entry) };
 }
 
-/** Returns the entry with the requests at the positions in `voidedPositions` replaced by no-ops. */
+/** Returns a copy of the entry in which some requests are replaced by no-ops (voided). `voidedPositions` holds their indexes in `entry.commands`. */
 export function withVoided(entry: CommittedEntry, voidedPositions: ReadonlySet<number>): CommittedEntry {
   if (voidedPositions.size === 0) return entry;
   const { index, commands } = entry;

@@ -11,16 +11,14 @@ import type { StoreCondition } from "@quorate/state-machine";
 export interface CompactionPaceOptions {
   /** The storage quota in bytes. `Infinity` means no quota. */
   readonly quotaBytes: number;
-  /**
-   * A number from 0 to 1 that differs between members. It sets this member's delay within `START_SPREAD_MS`.
-   */
+  /** A number from 0 to 1 that differs between members. This member delays the start of a compaction by this fraction of `START_SPREAD_MS`. */
   readonly phase: number;
 }
 
 /** The members' start times for a compaction are spread over this many milliseconds. */
 const START_SPREAD_MS = 5000;
 /** The pause after a step is this multiple of the step's duration. */
-const PAUSE_FACTOR = 15;
+const PAUSE_PER_STEP_DURATION = 15;
 /**
  * After this time a throttled compaction deletes its remaining rows at full speed, so that a member never
  * falls behind permanently.
@@ -37,27 +35,24 @@ const FULL_SPEED_QUOTA_FRACTION = 0.5;
  * Paces the physical compaction, as `CompactionPaceOptions` describes. All times are monotonic milliseconds.
  */
 export class CompactionPace {
-  #startedAt = -Infinity;
+  #compactionStartedAt = -Infinity;
   #nextStepAt = -Infinity;
-  #appliedAt = -Infinity;
+  #lastAppliedAt = -Infinity;
 
   constructor(private readonly options: CompactionPaceOptions) {}
 
   recordApply(now: number): void {
-    this.#appliedAt = now;
+    this.#lastAppliedAt = now;
   }
 
-  /**
-   * Starts the pacing of a new compaction. This method isn't called while an earlier compaction is
-   * unfinished: the new compaction then continues on the earlier schedule.
-   */
+  /** Starts the pacing of a new compaction. If an earlier compaction is still unfinished, this method isn't called, and the new compaction continues on the earlier schedule. */
   startPacing(now: number): void {
-    this.#startedAt = now;
+    this.#compactionStartedAt = now;
     this.#nextStepAt = now + this.options.phase * START_SPREAD_MS;
   }
 
   recordStep(startedAt: number, now: number): void {
-    this.#nextStepAt = now + PAUSE_FACTOR * (now - startedAt);
+    this.#nextStepAt = now + PAUSE_PER_STEP_DURATION * (now - startedAt);
   }
 
   /**
@@ -69,7 +64,7 @@ export class CompactionPace {
       storedBytes > FULL_SPEED_QUOTA_FRACTION * this.options.quotaBytes ||
       alarms.length > 0 ||
       reliefRevision !== undefined;
-    const fullSpeedAt = Math.min(this.#startedAt + THROTTLED_DURATION_MS_MAX, this.#appliedAt + IDLE_MS);
+    const fullSpeedAt = Math.min(this.#compactionStartedAt + THROTTLED_DURATION_MS_MAX, this.#lastAppliedAt + IDLE_MS);
     if (needsSpace || now >= fullSpeedAt) return undefined;
     return Math.max(0, Math.min(this.#nextStepAt, fullSpeedAt) - now);
   }

@@ -47,24 +47,25 @@ import { isRequestFault } from "../disk/corruption";
 
 /** A batch of entries that were applied together and are in the store now. */
 export interface AppliedEntries {
+  /** The messages in which the Raft loop has delivered the entries. */
   readonly messages: readonly ApplyMessage[];
   readonly entries: readonly CommittedEntry[];
   readonly result: ApplyResult;
+  /** The applied index and the store's revisions before this batch. */
   readonly positionBefore: AppliedPosition;
 }
 
 /** The memory limits for applying entries. See `MemoryBudget`. Default: no limits. */
 export interface ApplyMemoryLimits {
+  /** How many bytes of changes are collected before they are written. An entry with more changes is written in several steps. */
   readonly applyStepBytes?: number;
+  /** How many bytes of key-values are read for the responses of one batch. Further key-values are read while their response is being sent. */
   readonly applyResponseBytes?: number;
 }
 
 export interface EntryApplierOptions extends ApplyMemoryLimits {
   readonly memberId: MemberId;
-  /**
-   * The index of a failing entry whose requests an operator has decided to void (skip on all members). The
-   * operator's decision stands in for the reports of members that are down.
-   */
+  /** The index of a failing entry whose requests an operator has decided to void (skip on all members). Normally every member must first report that it can't apply the entry. The operator's decision replaces the reports of members that are down. */
   readonly voidEntry?: number | undefined;
   /**
    * Entries up to this index may have been applied already, although the state lacks them: a power loss can
@@ -75,6 +76,7 @@ export interface EntryApplierOptions extends ApplyMemoryLimits {
 
 export interface EntryApplierDependencies {
   readonly state: AppliedState;
+  /** Stores on disk which entry this member has reported as impossible to apply. */
   readonly holdMarkers: HoldMarkerStore;
   readonly crashDetector: ApplyCrashDetector;
   readonly reports: ActorRef<ApplyFailureReport>;
@@ -90,12 +92,11 @@ export interface EntryApplierDependencies {
   readonly written?: () => void;
 }
 
-/**
- * The decision in the Raft log about an entry that fails to apply: the positions of the requests that all
- * members skip.
- */
+/** The decision in the Raft log about an entry that fails to apply: which of the entry's requests all members skip. */
 interface VoidDecision {
+  /** The log index of the failing entry. */
   readonly index: number;
+  /** The skipped requests, as indexes into the entry's list of commands. */
   readonly voidedPositions: ReadonlySet<number>;
 }
 
@@ -118,25 +119,25 @@ const NO_VOID_DECISION: VoidDecision = { index: 0, voidedPositions: new Set() };
 
 /** Applies committed entries in batches. If an entry fails, this member stops applying at that entry. */
 export class EntryApplier {
-  #batch: KeyValueBatch<StateColumn>;
-  readonly #steps: ApplySteps;
+  #writeBatch: KeyValueBatch<StateColumn>;
+  /** The size limit and write function with which a large entry is written in several steps. */
+  readonly #largeEntrySteps: ApplySteps;
+  /** The stored record of the entry that this member has reported as impossible to apply, if any. */
   #holdMarker: HoldMarker | undefined;
+  /** The failed entry at which this member has stopped applying. `undefined` while it applies normally. */
   #heldEntry: HeldEntry | undefined;
-  /**
-   * Which failing requests of the next entry all members skip, once the reports in the Raft log have decided
-   * that.
-   */
+  /** The decision on which failing requests of the next entry all members skip. `undefined` until the members' failure reports in the Raft log have decided that. */
   #voidDecision: VoidDecision | undefined;
 
   constructor(
     private readonly options: EntryApplierOptions,
     private readonly dependencies: EntryApplierDependencies,
   ) {
-    this.#batch = dependencies.state.store.batch();
-    this.#steps = {
+    this.#writeBatch = dependencies.state.store.batch();
+    this.#largeEntrySteps = {
       bytesMax: options.applyStepBytes ?? Infinity,
       write: () => {
-        this.#batch.write({ sync: false });
+        this.#writeBatch.write({ sync: false });
         dependencies.written?.();
       },
     };
@@ -152,10 +153,10 @@ export class EntryApplier {
     const lastIndex = messagesToApply.at(-1)!.entries.at(-1)!.index;
     const isHeldEntryUnapplied =
       this.#holdMarker !== undefined && this.#holdMarker.index > this.#appliedIndex;
-    const needsSingleSteps =
+    const mustApplyOneByOne =
       this.dependencies.crashDetector.isSingleStepping ||
       (isHeldEntryUnapplied && this.#holdMarker!.index <= lastIndex);
-    if (needsSingleSteps) return this.#applyOneByOne(messagesToApply.flatMap(splitByEntry), undefined);
+    if (mustApplyOneByOne) return this.#applyOneByOne(messagesToApply.flatMap(splitByEntry), undefined);
     const failure = this.#tryApplyAll(messagesToApply);
     if (failure !== undefined) this.#applyOneByOne(failure.messages.flatMap(splitByEntry), failure.error);
   }
@@ -172,7 +173,7 @@ export class EntryApplier {
 
   /** Called after a snapshot has replaced the state. */
   stateReplaced(): void {
-    this.#batch = this.dependencies.state.store.batch();
+    this.#writeBatch = this.dependencies.state.store.batch();
     this.#heldEntry = undefined;
     this.#voidDecision = undefined;
     this.onDurable(this.#appliedIndex);
@@ -188,7 +189,7 @@ export class EntryApplier {
    * @param batchError The error with which the entries failed together.
    */
   #applyOneByOne(messages: readonly ApplyMessage[], batchError: Error | undefined): void {
-    for (const [position, message] of messages.entries()) {
+    for (const [messageIndex, message] of messages.entries()) {
       const { index } = message.entries[0]!;
       // Once this member has reported that the entry fails, the other members may have voided (skipped) its
       // requests. So this member must read the decision from the log before it tries the entry again.
@@ -198,17 +199,14 @@ export class EntryApplier {
         : (this.#checkCrashLoop(message) ?? this.#tryApplyAll([message])?.error);
       if (!awaitsVoidDecision && error === undefined) continue;
       this.#stopAtFailedEntry(message, error);
-      return this.#readAhead(messages.slice(position));
+      return this.#readAhead(messages.slice(messageIndex));
     }
     const { index } = messages[0]!.entries[0]!;
     if (batchError !== undefined)
       this.dependencies.reports.tell({ kind: "apply-retried", index, why: batchError.message });
   }
 
-  /**
-   * Returns an error for an entry that has crashed the process several times. Such an entry is tried again
-   * only after some of its requests were voided.
-   */
+  /** Returns an error for an entry that has crashed the process several times. Such an entry is tried again only after some of its requests were voided (replaced by no-ops on all members). */
   #checkCrashLoop(message: ApplyMessage): CrashingEntryError | undefined {
     const { crashDetector } = this.dependencies;
     const { index, commands } = this.#decodeEntry(message.entries[0]!);
@@ -224,10 +222,10 @@ export class EntryApplier {
   /** Applies the entries, split into batches of limited cost. Stops at the first batch that fails. */
   #tryApplyAll(allMessages: readonly ApplyMessage[]): BatchFailure | undefined {
     const { state, clock } = this.dependencies;
-    const first = allMessages[0]!.entries[0]!.index;
-    invariant(first <= this.#appliedIndex + 1, "entries are applied without a gap", {
+    const firstIndex = allMessages[0]!.entries[0]!.index;
+    invariant(firstIndex <= this.#appliedIndex + 1, "entries are applied without a gap", {
       before: this.#appliedIndex,
-      first,
+      first: firstIndex,
     });
     const awaitedIndexes = new Set<number>();
     let defersLargeResponses = false;
@@ -243,16 +241,16 @@ export class EntryApplier {
       let result: ApplyResult;
       try {
         decodedEntries ??= this.#decode(allMessages);
-        result = state.stateMachine.apply(decodedEntries, this.#batch, {
+        result = state.stateMachine.apply(decodedEntries, this.#writeBatch, {
           costMax: BATCH_COST_MAX,
           awaitedIndexes,
           responseBytesMax: this.options.applyResponseBytes,
           unsentResponseBytes: defersLargeResponses ? Infinity : this.dependencies.unsentResponseBytes(),
-          steps: this.#steps,
+          steps: this.#largeEntrySteps,
         });
       } catch (error) {
         if (!isRequestFault(error)) throw error;
-        this.#batch.clear();
+        this.#writeBatch.clear();
         state.reload();
         return { error: asError(error), messages: remainingMessages };
       }
@@ -282,10 +280,10 @@ export class EntryApplier {
     // This member may have reported earlier that it couldn't apply one of these entries, and other members
     // may rely on that report. A power loss must not undo the fact that the entry is applied now, so such a
     // write is synced.
-    const includesHeldEntry =
+    const includesFailedEntry =
       this.#holdMarker !== undefined && entries.some(({ index }) => index === this.#holdMarker!.index);
     const appliedAt = clock.now();
-    this.#batch.write({ sync: includesHeldEntry });
+    this.#writeBatch.write({ sync: includesFailedEntry });
     const writtenAt = clock.now();
     meters.committed(writtenAt - appliedAt);
     guardTelemetry("metrics", () =>
@@ -382,17 +380,14 @@ class CrashingEntryError extends Error {
   }
 }
 
-/**
- * Returns the positions of the requests that make the entry fail. If the entry crashes the process, all its
- * requests are blamed, because searching for the faulty request would crash this process too.
- */
+/** Returns the requests that make the entry fail, as indexes into `entry.commands`. If the entry crashes the process, all its requests are blamed, because searching for the faulty request would crash this process too. */
 function positionsToBlame(state: AppliedState, entry: CommittedEntry, error: Error): readonly number[] {
   return error instanceof CrashingEntryError
     ? entry.commands.map((_, position) => position)
     : findFailingRequests(state, entry);
 }
 
-/** Splits the messages after `count` entries. */
+/** Splits the messages into two lists. The first list holds the first `count` entries, and the second list holds the rest. */
 function splitAfter(messages: readonly ApplyMessage[], count: number): [ApplyMessage[], ApplyMessage[]] {
   let messageIndex = 0;
   let entriesLeft = count;
@@ -421,7 +416,7 @@ function splitAfter(messages: readonly ApplyMessage[], count: number): [ApplyMes
   ];
 }
 
-/** Splits a message into one for each entry. */
+/** Splits a message into several messages with one entry each. */
 function splitByEntry({ raftTerm, entries, awaited, kind }: ApplyMessage): ApplyMessage[] {
   return entries.map((entry) => ({
     kind,

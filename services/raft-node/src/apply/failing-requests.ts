@@ -12,11 +12,10 @@ import type { FailingRequest } from "../messages/applier-messages";
 const FAILING_REQUESTS_MAX = 16;
 
 /**
- * Finds the failing requests of an entry, by dry runs that write nothing. The search starts at the first
- * request, because a request may fail only because of an earlier request.
+ * Finds the failing requests of an entry, by dry runs that write nothing. The search starts at the first request, because a request may fail only because of an earlier request.
  *
- * @returns The positions of the failing requests, or all positions if skipping fewer requests doesn't help.
- * @throws The entry fails even without any request, so no request is to blame.
+ * @returns The indexes of the failing requests in `entry.commands`. All indexes if the entry succeeds only with all requests skipped.
+ * @throws If the entry fails even with all requests skipped, so that no request is to blame.
  */
 export function findFailingRequests(state: AppliedState, entry: CommittedEntry): readonly number[] {
   const { length } = entry.commands;
@@ -32,35 +31,33 @@ export function findFailingRequests(state: AppliedState, entry: CommittedEntry):
   return allPositions;
 }
 
-/**
- * Finds the first failing request by binary search over prefixes of the entry's requests. Returns its
- * position, or `undefined` if the whole entry can be applied.
- */
+/** Finds the first failing request by binary search: each dry run applies only the entry's first requests. Returns the request's index in `entry.commands`, or `undefined` if the whole entry can be applied. */
 function findFirstFailingPosition(state: AppliedState, entry: CommittedEntry): number | undefined {
-  const prefixFails = (length: number): boolean => {
+  const firstRequestsFail = (requestCount: number): boolean => {
     try {
-      dryRun(state, { ...entry, commands: entry.commands.slice(0, length) });
+      dryRun(state, { ...entry, commands: entry.commands.slice(0, requestCount) });
       return false;
     } catch (error) {
       if (!isRequestFault(error)) throw error;
       return true;
     }
   };
-  let passingLength = 0;
-  let failingLength = entry.commands.length;
-  if (!prefixFails(failingLength)) return undefined;
-  while (failingLength - passingLength > 1) {
-    const middle = (passingLength + failingLength) >>> 1;
-    if (prefixFails(middle)) failingLength = middle;
-    else passingLength = middle;
+  let passingCount = 0;
+  let failingCount = entry.commands.length;
+  if (!firstRequestsFail(failingCount)) return undefined;
+  while (failingCount - passingCount > 1) {
+    const middle = (passingCount + failingCount) >>> 1;
+    if (firstRequestsFail(middle)) failingCount = middle;
+    else passingCount = middle;
   }
-  return failingLength - 1;
+  return failingCount - 1;
 }
 
 function dryRun(state: AppliedState, entry: CommittedEntry): void {
   state.stateMachineOn(state.store).apply([entry], state.store.batch());
 }
 
+/** How many bytes of a failing request's first key appear in the description of the request. */
 const KEY_PREFIX_BYTES = 32;
 
 export function describeRequests(

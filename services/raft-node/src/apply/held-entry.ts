@@ -17,22 +17,19 @@ const KINDS_THAT_KEEP_VOTERS: readonly MembershipChange["kind"][] = ["publish", 
  * previous start of this member.
  */
 export class HeldEntry {
-  readonly #reports: ApplyReports;
-  /**
-   * How many decisions on the entry the log held before this member's failure report. `undefined` until that
-   * report is read.
-   */
+  readonly #failureReports: ApplyReports;
+  /** How many decisions to skip requests of this entry precede this member's failure report in the log. `undefined` until that report is read. */
   #decisionsBeforeReport: number | undefined;
-  #readUpTo: number;
-  #voterChanges = 0;
+  #lastIndexRead: number;
+  #voterChangeCount = 0;
 
   constructor(
     /** This member's report that the entry fails. The report must be appended to the Raft log. */
     readonly report: ApplyReport,
     members: readonly MemberId[],
   ) {
-    this.#reports = new ApplyReports(members);
-    this.#readUpTo = report.index - 1;
+    this.#failureReports = new ApplyReports(members);
+    this.#lastIndexRead = report.index - 1;
   }
 
   /**
@@ -40,7 +37,7 @@ export class HeldEntry {
    * counts the entries that change the voters, from the failed entry up to that index.
    */
   get readAhead(): { readonly readUpTo: number; readonly changes: number } {
-    return { readUpTo: this.#readUpTo, changes: this.#voterChanges };
+    return { readUpTo: this.#lastIndexRead, changes: this.#voterChangeCount };
   }
 
   /** Whether this member's failure report is in the Raft log. */
@@ -48,22 +45,22 @@ export class HeldEntry {
     return this.#decisionsBeforeReport !== undefined;
   }
 
-  /** The requests to leave out when the entry is tried again. `undefined` while there is no decision. */
+  /** The requests to skip when the entry is tried again, as indexes into its commands. `undefined` while the log has no decision. */
   get voidedPositions(): ReadonlySet<number> | undefined {
     if (this.#decisionsBeforeReport === undefined) return undefined;
     const withdrawsReport = this.report.failing.length === 0;
-    return withdrawsReport || this.#reports.rounds > this.#decisionsBeforeReport
-      ? this.#reports.voided
+    return withdrawsReport || this.#failureReports.rounds > this.#decisionsBeforeReport
+      ? this.#failureReports.voided
       : undefined;
   }
 
   /** Reads the next log entry without applying it. The first call gets the failed entry itself. */
   read({ index, commands }: CommittedEntry): void {
-    this.#readUpTo = index;
+    this.#lastIndexRead = index;
     for (const command of commands) {
       if (this.voidedPositions !== undefined) return;
       if (command.kind === "membership" && !KINDS_THAT_KEEP_VOTERS.includes(command.request.change.kind))
-        this.#voterChanges += 1;
+        this.#voterChangeCount += 1;
       if (command.kind === "apply-report" && command.request.index === this.report.index)
         this.#addReport(command.request);
     }
@@ -72,7 +69,7 @@ export class HeldEntry {
   #addReport(report: ApplyReport): void {
     const { memberId, attempt } = this.report;
     if (report.memberId === memberId && report.attempt === attempt)
-      this.#decisionsBeforeReport ??= this.#reports.rounds;
-    this.#reports.add(report);
+      this.#decisionsBeforeReport ??= this.#failureReports.rounds;
+    this.#failureReports.add(report);
   }
 }

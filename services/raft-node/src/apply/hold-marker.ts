@@ -9,7 +9,9 @@ import * as z from "zod";
  * entry's index and the attempt number of the last report.
  */
 export interface HoldMarker {
+  /** The log index of the entry. */
   readonly index: number;
+  /** How many times this member has stopped at the entry. The number identifies its newest failure report. */
   readonly attempt: number;
   /**
    * True if this member may have applied the entry before a power loss. Never changes back to false. See
@@ -31,7 +33,7 @@ export interface HoldMarkerStore {
 }
 
 export const HOLD_FILE = "held-entry.json";
-const HOLD_JSON = {
+const HOLD_MARKER_JSON = {
   format: 1,
   schema: z.object({ index: z.int(), attempt: z.int(), mayHaveApplied: z.boolean() }),
 };
@@ -46,11 +48,11 @@ export class FileHoldMarkerStore implements HoldMarkerStore {
 
   /**
    * @throws {SyntaxError} The file is corrupt. Ignoring it could apply requests that the other members have
-   *   voided.
+   *   skipped.
    */
   read(): HoldMarker | undefined {
     try {
-      return readJsonFile(this.#path, HOLD_JSON);
+      return readJsonFile(this.#path, HOLD_MARKER_JSON);
     } catch (error) {
       throw error instanceof CorruptJsonError
         ? new SyntaxError(`${this.#path} is corrupt: ${error.message}`)
@@ -59,7 +61,7 @@ export class FileHoldMarkerStore implements HoldMarkerStore {
   }
 
   write(marker: HoldMarker): void {
-    writeJsonFile(this.#path, HOLD_JSON, marker);
+    writeJsonFile(this.#path, HOLD_MARKER_JSON, marker);
   }
 
   clear(): void {

@@ -5,8 +5,10 @@ import type { StateMachine } from "@quorate/state-machine";
 import type { Result } from "@quorate/wire";
 import { internalFailure, TIMED_OUT_RESULT } from "../messages/node-responses";
 
+/** A request to measure the size of a key prefix and of its sub-prefixes, like `du`. */
 export interface UsageQuery {
   readonly prefix: Uint8Array;
+  /** The key at which the measurement starts. */
   readonly from: Uint8Array;
   readonly deadline: number;
   readonly respond: (result: Result) => void;
@@ -47,7 +49,11 @@ export class UsageQueries {
     return this.#queries.length === 0;
   }
 
-  /** @returns False if too many queries wait. */
+  /**
+   * Queues a query.
+   *
+   * @returns False if the query is refused because too many queries are waiting.
+   */
   add(query: UsageQuery): boolean {
     if (this.#queries.length >= PENDING_QUERIES_MAX) return false;
     this.#queries.push({ ...query });
@@ -83,6 +89,6 @@ export class UsageQueries {
 }
 
 function toUsage({ total, parts, next }: PrefixSizes, revision: number): Usage {
-  const toEntry = (part: PartSize): UsageEntry => ({ ...part, name: keyText(part.name) });
+  const toEntry = (prefixSize: PartSize): UsageEntry => ({ ...prefixSize, name: keyText(prefixSize.name) });
   return { revision, total: toEntry(total), entries: parts.map(toEntry), next: next && keyText(next) };
 }

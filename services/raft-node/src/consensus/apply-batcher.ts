@@ -12,20 +12,21 @@ const UNDER_LOAD = { gapMs: 10, delayMs: 80 };
 const BUFFERED_BYTES_MAX = 256 * 1024;
 
 /**
- * Buffers committed entries, so that a follower applies them in batches. One batch of many entries costs far
- * less than a batch for each, and on a follower nobody waits for them.
+ * Buffers committed entries, so that a follower applies them in batches. One batch of many entries costs far less than a batch for each, and on a follower nobody waits for the entries.
  *
- * Nothing is buffered while a watcher wants events, and neither is the first entry after a pause. Any other
- * message for the applier, such as a read, is sent after the buffered entries, so it sees the same state as
- * without this class. A read may also wait for entries that this member doesn't know as committed yet. Those
- * aren't buffered when they come.
+ * Entries are not buffered in these cases:
+ * - A watcher wants events.
+ * - The entry is the first after a pause.
+ * - A read already waits for the entry, which this member didn't yet know as committed when the read arrived.
+ *
+ * Any other message for the applier, such as a read, is sent after the buffered entries. So the read sees the same state as without this class.
  */
 export class ApplyBatcher implements ActorRef<ApplierMessage> {
-  #entries: Entry[] = [];
-  #bytes = 0;
+  #bufferedEntries: Entry[] = [];
+  #bufferedBytes = 0;
   #raftTerm = 0 as Term;
   #hasWatchers = false;
-  /** The highest log index that any request so far needs to be applied before the request can be answered. */
+  /** The highest log index that any request has waited for so far. Entries up to this index aren't buffered. */
   #awaitedIndex = 0;
   /** The flush timer. It runs as long as entries keep arriving. */
   #flushTimer: Timer | undefined;
@@ -64,28 +65,28 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
   #buffer({ entries, raftTerm }: ApplyMessage): void {
     // After an entry has failed to apply, Raft delivers some entries again, so the indexes may not be
     // consecutive.
-    if (this.#entries.at(-1)?.index !== entries[0]!.index - 1) this.#flush();
-    pushAll(this.#entries, entries);
+    if (this.#bufferedEntries.at(-1)?.index !== entries[0]!.index - 1) this.#flush();
+    pushAll(this.#bufferedEntries, entries);
     this.#raftTerm = raftTerm;
-    for (const { data } of entries) this.#bytes += data.length;
-    if (this.#bytes >= BUFFERED_BYTES_MAX) this.#flush();
+    for (const { data } of entries) this.#bufferedBytes += data.length;
+    if (this.#bufferedBytes >= BUFFERED_BYTES_MAX) this.#flush();
   }
 
   #startTimer(delayMs: number): void {
     this.#flushTimer = this.dependencies.clock.setTimer(delayMs, () => {
       this.#flushTimer = undefined;
-      const { length } = this.#entries;
-      if (length > 0)
-        this.#startTimer(length * UNDER_LOAD.gapMs > delayMs ? UNDER_LOAD.delayMs : APPLY_DELAY_MS);
+      const { length: bufferedCount } = this.#bufferedEntries;
+      if (bufferedCount > 0)
+        this.#startTimer(bufferedCount * UNDER_LOAD.gapMs > delayMs ? UNDER_LOAD.delayMs : APPLY_DELAY_MS);
       this.#flush();
     });
   }
 
   #flush(): void {
-    const entries = this.#entries;
+    const entries = this.#bufferedEntries;
     if (entries.length === 0) return;
-    this.#entries = [];
-    this.#bytes = 0;
+    this.#bufferedEntries = [];
+    this.#bufferedBytes = 0;
     this.dependencies.applier.tell({ kind: "apply", raftTerm: this.#raftTerm, entries, awaited: [] });
   }
 }

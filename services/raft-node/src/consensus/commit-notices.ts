@@ -24,12 +24,9 @@ export interface CommitNoticesOptions {
  */
 export class CommitNotices {
   readonly #delayedNotices: DelayedMessages;
-  /**
-   * For each follower, the index of the last configuration entry or empty entry that was sent to it. The
-   * follower is notified of that entry's commit without delay.
-   */
+  /** For each follower, the index of the last configuration entry or empty entry that was sent to it. Commit notices are usually delayed, but the follower learns of that entry's commit at once. */
   readonly #urgentIndexes = new Map<MemberId, LogIndex>();
-  #entriesSentAt: Instant = -Infinity;
+  #entriesLastSentAt: Instant = -Infinity;
   /** The recent average of the time between two appends with entries. */
   #averageGapMs: number;
 
@@ -65,11 +62,10 @@ export class CommitNotices {
   }
 
   #updateAverageGap(now: Instant): void {
-    // Commit notices are delayed only while the average gap between writes is short. Each gap is capped, so
-    // one long pause ends the delaying, but about a dozen frequent writes bring it back.
-    const gapMs = Math.min(now - this.#entriesSentAt, 4 * this.options.delayMs);
+    // Commit notices are delayed only while the average gap between writes is short. One long pause raises the average enough to end the delaying. Each gap is capped, so that about a dozen frequent writes lower the average again.
+    const gapMs = Math.min(now - this.#entriesLastSentAt, 4 * this.options.delayMs);
     this.#averageGapMs += (gapMs - this.#averageGapMs) / 8;
-    this.#entriesSentAt = now;
+    this.#entriesLastSentAt = now;
   }
 
   #canDelay(to: MemberId, { entries, commit }: AppendMessage): boolean {

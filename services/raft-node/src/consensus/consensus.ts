@@ -38,8 +38,11 @@ export interface ConsensusOptions {
   readonly raft: RaftOptions;
   /** Length of one tick in milliseconds. */
   readonly tickMs: number;
+  /** How many committed entries may wait to be applied before new proposals are refused. */
   readonly applyBacklogMax: number;
+  /** The maximum number of pending reads. Further reads are refused. */
   readonly readsMax: number;
+  /** The maximum bytes of entries in one NATS message to another member. */
   readonly publishBytesMax: number;
   /** The configured name and URLs of this member. */
   readonly self: NodeMember;
@@ -49,10 +52,7 @@ export interface ConsensusOptions {
   readonly clusterVersionMax: number;
   /** A random 32-bit number, chosen at each start of the process. */
   readonly bootNonce: number;
-  /**
-   * The cluster's lineage (its nonce and the clusters that it replaces), from the member's lifecycle record.
-   * The cluster id is left out because the Raft log stores it. Default: no nonce and no ancestors.
-   */
+  /** The cluster's lineage, from the member's `lifecycle.json`. It consists of a nonce, which tells apart clusters with the same id, and of the earlier clusters that this cluster replaces. The cluster id is left out, because the Raft log stores it. Default: no nonce and no earlier clusters. */
   readonly lineage?: Omit<Lineage, "clusterId"> | undefined;
 }
 
@@ -85,11 +85,9 @@ export interface ConsensusDependencies
   readonly prng: Prng;
   readonly logger: Logger;
   readonly tracer: Tracer;
+  /** The state that this member has read from its Raft log at startup. */
   readonly start: LogStart;
-  /**
-   * The newest entry that this member's log has lost. The log must regain that entry before this member
-   * serves; see `start-up.ts`.
-   */
+  /** The newest entry that this member's log has lost, if any. The log must regain that entry before this member serves; see `start-up.ts`. */
   readonly repairUntil: EntryId | undefined;
   readonly leaderChanged: (leadership: LeadershipChange) => void;
   /** Called after each tick. */
@@ -98,10 +96,7 @@ export interface ConsensusDependencies
   readonly outdated: (why: string) => void;
 }
 
-/**
- * The capacity of the Raft loop's mailbox. It is far above the combined limits on proposals, reads and
- * flow-control windows, so only a bug fills the mailbox.
- */
+/** The capacity of the Raft loop's mailbox, in messages. Proposals, reads and messages from peers all have their own limits, which together are far lower. So only a bug fills the mailbox. */
 const MAILBOX_CAPACITY = 1_000_000;
 const MESSAGES_PER_TURN_MAX = 4096;
 /** While writes are frequent, the last commit may stay unknown to followers for this many milliseconds. */
@@ -115,17 +110,20 @@ const HEARTBEAT_DELAY_MS = 10;
 /** The Raft loop with its links to the other members. `tell` puts a message into the loop's mailbox. */
 export class Consensus implements ActorRef<RaftMessage> {
   readonly peers: PeerLink;
+  /** Publishes on NATS which member is the leader. */
   readonly leaderNotices: LeaderNotices;
   /** The Raft actor, for queries only. Messages must go through {@link tell}. */
   readonly loop: Pick<RaftActor, "view" | "lacks" | "readCounts" | "traceOf">;
   /** How many leaders this member has seen since its start. */
   leaderChanges = 0;
   #lastLeaderAndTerm: string | undefined;
+  /** Delays appends that only announce a commit, while writes are frequent. */
   readonly #commitNotices: CommitNotices;
   readonly #heartbeatThrottle: HeartbeatThrottle;
   readonly #leaderLossDetector: LeaderLossDetector;
   readonly #mailbox: Mailbox<RaftMessage>;
   readonly #ticker: Ticker;
+  /** Continues the traces of sampled writes on followers. `undefined` if tracing is off. */
   readonly #traces: EntryTraces | undefined;
 
   constructor(
@@ -203,7 +201,7 @@ export class Consensus implements ActorRef<RaftMessage> {
     return this.loop.view();
   }
 
-  /** Stops the links, the ticks and the loop. */
+  /** Stops the connections to the other members, the tick timer and the Raft loop. */
   stop(): void {
     this.leaderNotices.stop();
     this.#leaderLossDetector.stop();
@@ -219,7 +217,7 @@ export class Consensus implements ActorRef<RaftMessage> {
     this.#leaderLossDetector.started(this.dependencies.start.hardState.term);
   }
 
-  /** Passes the applied membership to the leader notices and to the peer link. */
+  /** Passes the applied membership to the components that need it: the publisher of leader notices, and the link to the other members. */
   setMembership(membership: Membership): void {
     this.leaderNotices.setMembership(listMembers(membership));
     this.peers.setRemoved(membership.removed);
@@ -342,10 +340,7 @@ export class Consensus implements ActorRef<RaftMessage> {
   }
 }
 
-/**
- * Returns the configuration of the applied state or, before the cluster has committed one, the bootstrap
- * configuration.
- */
+/** Returns the Raft configuration of the applied state. Before the cluster has committed a configuration, returns the bootstrap configuration instead. */
 export function initialConfiguration({
   membership,
   start,

@@ -36,12 +36,12 @@ export class DelayedMessages {
       if (isObsolete(envelope)) this.#delayedByReceiver.delete(to);
   }
 
-  /** Sends the delayed messages whose deadline is at or before `time`. */
-  sendDue(time: Instant = Infinity): void {
+  /** Sends the delayed messages whose deadline is at or before `cutoff`. Without `cutoff`, sends all of them. */
+  sendDue(cutoff: Instant = Infinity): void {
     if (this.#delayedByReceiver.size === 0) return;
     const dueEnvelopes: Envelope[] = [];
     for (const [to, { envelope, deadline }] of this.#delayedByReceiver) {
-      if (deadline > time) this.#timer.fireBy(deadline);
+      if (deadline > cutoff) this.#timer.fireBy(deadline);
       else if (this.#delayedByReceiver.delete(to)) dueEnvelopes.push(envelope);
     }
     if (dueEnvelopes.length > 0) this.peers.send(dueEnvelopes);

@@ -7,6 +7,7 @@ export interface DiskStallDetectorOptions {
 
 interface UnsyncedWrite {
   readonly id: number;
+  /** The index of the last entry in the write. */
   readonly lastIndex: LogIndex;
   readonly startTick: number;
 }
@@ -42,11 +43,9 @@ export class DiskStallDetector {
   }
 
   /**
-   * Counts a tick, and checks whether the oldest unsynced write is stalled.
+   * Counts a tick, and checks whether the oldest unsynced write is stalled. A stall is reported only once per `stallTicks`, so that one leadership transfer ends before the next is tried.
    *
-   * @returns The last index of the stalled write, if any. A member that has synced this index has a working
-   *   disk. A stall is reported only once per `stallTicks`, so that one leadership transfer ends before the
-   *   next is tried.
+   * @returns The last log index of the stalled write, if any. Another member that has synced this index has a working disk, and may take over the leadership.
    */
   tick(): LogIndex | undefined {
     this.#currentTick += 1;

@@ -8,28 +8,25 @@ import {
 } from "@quorate/telemetry";
 import type { Headers } from "@quorate/transport";
 
-/**
- * The header on appends that carries `INDEX=TRACEPARENT` for each entry of a sampled request, separated by
- * commas.
- */
+/** The NATS header that carries trace contexts with Raft appends. It holds a comma-separated `INDEX=TRACEPARENT` pair for each entry whose request is sampled for tracing. */
 const TRACES_HEADER = "Quorate-Traces";
-/**
- * How many traced entries a member remembers. A follower that lags by more traced entries adds no spans to
- * their traces.
- */
+/** How many traced entries a member remembers. If a follower lags by more traced entries than this, the traces of those entries get no spans from that follower. */
 const TRACED_ENTRIES_MAX = 1024;
-const HEADER_ENTRIES_MAX = 32;
+const TRACES_PER_HEADER_MAX = 32;
 
 /** The spans of an entry on a follower. */
 interface FollowerSpans {
   readonly root: Span;
+  /** The span of the entry's fsync. `persistId` is the id of the log write that contains the entry. */
   sync?: { readonly persistId: number; readonly span: Span | undefined };
   apply?: Span | undefined;
 }
 
 /** Continues the traces of sampled writes on the followers. It exists only while tracing is on. */
 export class EntryTraces {
+  /** The term and trace context of each traced entry that this member has appended as leader, by log index. */
   readonly #proposedTraces = new Map<number, { readonly term: number; readonly context: TraceContext }>();
+  /** The open spans of each traced entry that this member has received as follower, by log index. */
   readonly #followerSpans = new Map<number, FollowerSpans>();
   #appliedIndex = 0;
 
@@ -60,16 +57,13 @@ export class EntryTraces {
           if (entryTrace?.term === term) (tracePairs ??= []).push(`${index}=${entryTrace.context}`);
         }
       }
-      return tracePairs && { [TRACES_HEADER]: tracePairs.slice(0, HEADER_ENTRIES_MAX).join() };
+      return tracePairs && { [TRACES_HEADER]: tracePairs.slice(0, TRACES_PER_HEADER_MAX).join() };
     } catch (error) {
       return telemetryFailed("tracing", error);
     }
   }
 
-  /**
-   * Starts a span for each traced entry that the headers of a peer's message list. A retransmitted entry gets
-   * no second span.
-   */
+  /** Starts a span for each traced entry that is listed in the headers of a peer's message. A retransmitted entry gets no second span. */
   received(headers: Headers | undefined): void {
     try {
       for (const pair of headers?.[TRACES_HEADER]?.split(",") ?? []) {

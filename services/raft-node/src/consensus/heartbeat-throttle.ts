@@ -5,9 +5,7 @@ import { DelayedMessages, type PeerSender } from "./delayed-messages";
 
 export interface HeartbeatThrottleOptions {
   readonly memberId: MemberId;
-  /**
-   * How long the quickest members may take to answer before the others are asked as well, in milliseconds.
-   */
+  /** A heartbeat goes first only to the quickest followers. If they haven't answered after this many milliseconds, it goes to the other followers as well. */
   readonly delayMs: number;
   /** Every member gets a heartbeat at least this often, in milliseconds. */
   readonly heartbeatMs: number;
@@ -17,6 +15,7 @@ export interface HeartbeatThrottleOptions {
 class PeerLatency {
   /** When the oldest unanswered heartbeat was sent to this member. */
   waitingSince: Instant | undefined;
+  /** When the last heartbeat was sent to this member. */
   sentAt: Instant = -Infinity;
   lastAckedRound = 0;
   /** The moving average of the member's response time. `undefined` until the first response. */
@@ -77,7 +76,7 @@ export class HeartbeatThrottle {
     const { memberId } = this.options;
     const canThrottle = outgoing.length === 0 && incoming.includes(memberId);
     this.#otherVoters = canThrottle ? incoming.filter((id) => id !== memberId) : [];
-    this.#acksNeeded = majorityOf(incoming.length) - 1; // the leader's own vote counts too
+    this.#acksNeeded = majorityOf(incoming.length) - 1; // the leader itself counts towards the majority
   }
 
   send(envelopes: readonly Envelope[]): void {
@@ -90,10 +89,10 @@ export class HeartbeatThrottle {
       const { to, message } = envelope;
       if (message.kind !== "heartbeat") return true;
       const latency = this.#latencyOf(to);
-      const isDue = now - latency.sentAt >= this.options.heartbeatMs / 2;
+      const isRegularHeartbeatDue = now - latency.sentAt >= this.options.heartbeatMs / 2;
       // A heartbeat that travels with another message to the same member costs next to nothing.
       const isOnlyMessageToPeer = !envelopes.some((other) => other.to === to && other !== envelope);
-      if (isOnlyMessageToPeer && !isDue && !quickestVoters.includes(to)) {
+      if (isOnlyMessageToPeer && !isRegularHeartbeatDue && !quickestVoters.includes(to)) {
         this.#delayedHeartbeats.delay(envelope);
         return false;
       }

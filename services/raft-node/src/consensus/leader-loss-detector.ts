@@ -19,24 +19,14 @@ interface CurrentLeader {
 }
 
 /** A heartbeat counts as late after this many heartbeat intervals. */
-const LATE_HEARTBEAT_FACTOR = 1.5;
-/**
- * After a leader is lost, the voters campaign one after another. The first voter waits this long, so that the
- * other voters have noticed the loss too. Each further voter waits `NEXT_CAMPAIGN_MS` longer, by which time
- * the previous voter should have won.
- */
+const LATE_AFTER_HEARTBEAT_INTERVALS = 1.5;
+/** After a leader is lost, the voters campaign one after another. The first voter waits this long, so that the other voters have noticed the loss too. */
 const FIRST_CAMPAIGN_DELAY_MS = 10;
-const NEXT_CAMPAIGN_MS = 40;
-/**
- * How many early campaigns each voter makes after a leader is lost. The first attempt may reach voters that
- * have not noticed the loss yet, and perhaps only one voter's log is long enough to win. After the last
- * attempt, the normal election timeout applies.
- */
+/** The time between the campaigns of two voters. It gives the earlier voter time to win. */
+const CAMPAIGN_SPACING_MS = 40;
+/** How many early campaigns (before the election timeout) each voter makes after a leader is lost. One attempt may not be enough: it may reach voters that have not noticed the loss yet, and perhaps only one voter's log is long enough to win. After the last attempt, the normal election timeout applies. */
 const CAMPAIGNS_MAX = 5;
-/**
- * The timing of early campaigns after this member starts. It is slower than after a leader loss, because the
- * members start one after another, and a new leader's heartbeats need time to arrive.
- */
+/** The timing of the campaigns that a member makes right after its start, before the election timeout. `firstMs` is the first voter's delay, and `nextMs` is the time between two voters. Both are longer than after a leader loss, because the members start one after another, and a new leader's heartbeats need time to arrive. */
 const STARTUP_CAMPAIGN_TIMING = { firstMs: 200, nextMs: 100, campaignsMax: 8 };
 
 /**
@@ -55,6 +45,7 @@ const STARTUP_CAMPAIGN_TIMING = { firstMs: 200, nextMs: 100, campaignsMax: 8 };
 export class LeaderLossDetector {
   #currentLeader: CurrentLeader | undefined;
   #lastHeartbeatAt = 0;
+  /** The leader isn't probed before this time, because this member has only just reconnected to a broker. */
   #noProbeBefore = -Infinity;
   #checkTimer: Timer | undefined;
   #campaignTimer: Timer | undefined;
@@ -125,7 +116,7 @@ export class LeaderLossDetector {
   }
 
   get #heartbeatLateAfterMs(): number {
-    return LATE_HEARTBEAT_FACTOR * this.options.heartbeatMs;
+    return LATE_AFTER_HEARTBEAT_INTERVALS * this.options.heartbeatMs;
   }
 
   #scheduleCheck(delayMs: number): void {
@@ -158,8 +149,8 @@ export class LeaderLossDetector {
     if (rank < 0) return;
     this.#lostLeaderTerm = term;
     this.#campaignTimer?.cancel();
-    const everyMs = voterCount * NEXT_CAMPAIGN_MS;
-    this.#campaignAfter(FIRST_CAMPAIGN_DELAY_MS + rank * NEXT_CAMPAIGN_MS, everyMs, term, CAMPAIGNS_MAX);
+    const retryIntervalMs = voterCount * CAMPAIGN_SPACING_MS;
+    this.#campaignAfter(FIRST_CAMPAIGN_DELAY_MS + rank * CAMPAIGN_SPACING_MS, retryIntervalMs, term, CAMPAIGNS_MAX);
   }
 
   /**
@@ -171,11 +162,11 @@ export class LeaderLossDetector {
     return { rank: sortedVoters.indexOf(this.options.memberId), count: sortedVoters.length };
   }
 
-  #campaignAfter(delayMs: number, everyMs: number, term: Term, attemptsLeft: number): void {
+  #campaignAfter(delayMs: number, retryIntervalMs: number, term: Term, attemptsLeft: number): void {
     if (attemptsLeft === 0) return;
     this.#campaignTimer = this.dependencies.clock.setTimer(delayMs, () => {
       this.dependencies.raft.tell({ kind: "campaign", term });
-      this.#campaignAfter(everyMs, everyMs, term, attemptsLeft - 1);
+      this.#campaignAfter(retryIntervalMs, retryIntervalMs, term, attemptsLeft - 1);
     });
   }
 }

@@ -23,19 +23,13 @@ export interface LeaderNoticesOptions {
 export interface LeaderNoticesDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
+  /** Returns how long the cluster may be without a leader before clients are told. */
   readonly leaderLostAfterMs: () => number;
-  /**
-   * Returns what this member knows about other clusters of the same name, for inclusion in its leader
-   * notices.
-   */
+  /** Returns what this member knows about other clusters of the same name. The result is included in the leader notices, the messages that say which member leads. */
   readonly surroundings?: (() => PeerGossip & { readonly lineage?: Lineage }) | undefined;
 }
 
-/**
- * Publishes which member leads, on every change and whenever an empty message on the leader subject asks for
- * it. A leader notice also holds the sender's name and client URLs, so that every member can list all
- * members.
- */
+/** Publishes leader notices: NATS messages that say which member leads. A notice is published on every change of the leadership, and whenever an empty message on the leader subject asks for one. A notice also holds the sender's name and client URLs, so that every member can list all members. */
 export class LeaderNotices {
   /** The names and URLs of the members, from their leader notices or from this member's configuration. */
   readonly #members = new Map<bigint, NodeMember>();
@@ -43,7 +37,7 @@ export class LeaderNotices {
   #appliedMembers: readonly NodeMember[] | undefined;
   #leadership: { readonly term: Term; readonly leader: MemberId | undefined };
   #subscription: Subscription | undefined;
-  #freeSpace: (() => StoreCapacity) | undefined;
+  #getFreeSpace: (() => StoreCapacity) | undefined;
   #isLeaseLimitReached = false;
 
   constructor(
@@ -91,12 +85,13 @@ export class LeaderNotices {
     this.#publish(this.dependencies.subjects.leader);
   }
 
-  /** Sets the source of the store's free space, which a leader's notices include. */
+  /** Sets the function that returns the store's free space. The leader includes the free space in its notices. */
   freeSpaceChanged(freeSpace: () => StoreCapacity): void {
-    this.#freeSpace = freeSpace;
+    this.#getFreeSpace = freeSpace;
     if (this.#leadership.leader === this.options.self.id) this.republish();
   }
 
+  /** Records whether the cluster has reached its limit of leases. The leader's notices include this flag. */
   setFullOfLeases(isFull: boolean): void {
     this.#isLeaseLimitReached = isFull;
     if (this.#leadership.leader === this.options.self.id) this.republish();
@@ -116,7 +111,7 @@ export class LeaderNotices {
       term,
       leader,
       member: this.options.self,
-      room: leader === this.options.self.id ? this.#freeSpace?.() : undefined,
+      room: leader === this.options.self.id ? this.#getFreeSpace?.() : undefined,
       isFullOfLeases: this.#isLeaseLimitReached,
       leaderLostAfterMs: this.dependencies.leaderLostAfterMs(),
     });
@@ -139,8 +134,7 @@ export class LeaderNotices {
   }
 
   #receiveNotice(payload: Uint8Array): void {
-    // Any client may publish on the leader subject. A malformed notice is ignored, which at worst leaves one
-    // member's attributes out of the list.
+    // Any client may publish on the leader subject, so a notice may be malformed. Such a notice is ignored. At worst, one member's name and URLs are then missing from the member list.
     const { member, lineage } = tryDecode(decodeLeaderNotice, payload) ?? {};
     if (lineage !== undefined && !isSameCluster(lineage, this.options.lineage)) return;
     if (member !== undefined && this.#isMember(member.id)) this.#members.set(member.id, member);

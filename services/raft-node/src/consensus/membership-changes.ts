@@ -38,6 +38,7 @@ const SUCCESS_RESPONSE = encodeResults([{ ok: true, bytes: EMPTY_BYTES }]);
  * member refuses the request, and names the leader.
  */
 export class MembershipChanges {
+  /** The callback for each running leadership transfer, by transfer id. */
   readonly #transferCallbacks = new Map<number, (outcome: TransferOutcome) => void>();
   #membership: Membership;
   #nextTransferId = 1;
@@ -54,7 +55,9 @@ export class MembershipChanges {
       readonly proposals: Proposals;
       /** The membership in the applied state at the start. */
       readonly membership: Membership;
+      /** Returns the store's applied revision. */
       readonly revision: () => number;
+      /** Returns the milliseconds since 1970. */
       readonly wallClock: () => number;
     },
   ) {
@@ -70,8 +73,8 @@ export class MembershipChanges {
    *
    * - The list of initial members, in a new cluster. Members that join later read that entry, and apply all
    *   later changes to it.
-   * - The revision jump, in a cluster that was restored or started with `--force-new-cluster`.
-   * - The raise of an old cluster version.
+   * - The jump to a much higher revision, in a cluster that was restored or started with `--force-new-cluster`.
+   * - The raise of a cluster version that is below this build's minimum.
    *
    * A duplicate of any such entry has no effect. A failed proposal is repeated in the next turn of the Raft
    * loop. A proposal fails if another change is not applied yet, or if no member can apply the entry.
@@ -107,7 +110,7 @@ export class MembershipChanges {
     return isOldVersion(clusterVersion) ? { kind: "raise-version", version: CLUSTER_VERSION_MIN } : undefined;
   }
 
-  /** Called on the leader, once every member can apply `version`. A second call does no harm. */
+  /** Proposes to raise the cluster version. Called on the leader, once every member can apply `version`. A second call does no harm. */
   raiseClusterVersion(version: number): void {
     const { term } = this.dependencies.raft.status();
     this.#propose({ changeId: 0n, change: { kind: "raise-version", version } }, term, NO_REQUESTER);
@@ -116,15 +119,14 @@ export class MembershipChanges {
   handleRequest(
     { operation, skipHealthCheck }: MembershipChangeRequest,
     requester: Requester,
-    view: LeadershipView,
+    leadership: LeadershipView,
   ): void {
-    if (operation.kind === "move-leader") return this.#moveLeader(operation.to, requester, view);
+    if (operation.kind === "move-leader") return this.#moveLeader(operation.to, requester, leadership);
     // Other handlers answer requests about sites and the witness.
     if (operation.kind === "site" || operation.kind === "witness")
-      return requester.respond(encodeRefusalResponse("malformed", view));
+      return requester.respond(encodeRefusalResponse("malformed", leadership));
     const { change } = operation.request;
-    // Clients must not request these kinds of change. The leader proposes most of them itself, and "refound",
-    // "recover" and "failover" are written directly into the log of a stopped member.
+    // Clients must not request the kinds of change below. The leader proposes the first four itself. "refound", "recover" and "failover" are written directly into the log of a stopped member.
     if (
       change.kind === "found" ||
       change.kind === "jump" ||
@@ -134,13 +136,12 @@ export class MembershipChanges {
       change.kind === "recover" ||
       change.kind === "failover"
     )
-      return requester.respond(encodeRefusalResponse("malformed", view));
+      return requester.respond(encodeRefusalResponse("malformed", leadership));
     const status = this.dependencies.raft.status();
     if (status.role === "leader") {
       if (isOldVersion(this.#membership.clusterVersion) || hasPendingRevisionJump(this.#membership))
-        return requester.respond(encodeRefusalResponse("configuration-pending", view));
-      // A lagging member repeats its "publish" request until it has applied the entry. Appending a new entry
-      // for each repeat could keep that member behind forever.
+        return requester.respond(encodeRefusalResponse("configuration-pending", leadership));
+      // A member publishes its name and URLs with a "publish" request. A lagging member repeats that request until it has applied the entry. Appending a new entry for each repeat could keep that member behind forever.
       if (change.kind === "publish" && isPublished(change, this.#membership))
         return requester.respond(SUCCESS_RESPONSE);
       const { members } = this.#membership;
@@ -172,15 +173,15 @@ export class MembershipChanges {
     this.#transferCallbacks.delete(id);
   }
 
-  #moveLeader(to: MemberId, requester: Requester, view: LeadershipView): void {
+  #moveLeader(to: MemberId, requester: Requester, leadership: LeadershipView): void {
     this.#transfer(to, (outcome) => {
       switch (outcome) {
         case "done":
           return requester.respond(SUCCESS_RESPONSE);
         case "not-leader":
-          return requester.respond(encodeRefusalResponse("not-leader", view));
+          return requester.respond(encodeRefusalResponse("not-leader", leadership));
         case "not-established":
-          return requester.respond(encodeRefusalResponse("configuration-pending", view));
+          return requester.respond(encodeRefusalResponse("configuration-pending", leadership));
         case "not-a-voter":
           return requester.respond(encodeFailure("bad-transferee"));
         case "not-caught-up":

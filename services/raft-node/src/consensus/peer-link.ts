@@ -20,13 +20,11 @@ export interface PeerLinkOptions {
   /** The cluster's nonce, which tells apart clusters with the same id. See `ClusterIdentity`. */
   readonly mark?: number | undefined;
   readonly memberId: MemberId;
+  /** Numbers the starts of this member's process. It rises with each start. */
   readonly incarnation: number;
   /** A random 32-bit number, chosen at each start of the process. */
   readonly bootNonce: number;
-  /**
-   * The maximum bytes of entries in one publish; larger batches of messages are split. The limit keeps a
-   * publish small enough that the transport never has to fragment it.
-   */
+  /** The maximum bytes of entries in one NATS message. Larger batches of Raft messages are split. The limit keeps a NATS message small enough that the transport never has to fragment it. */
   readonly publishBytesMax: number;
   /** The highest cluster version that this member can apply. */
   readonly clusterVersionMax: number;
@@ -42,11 +40,7 @@ export interface PeerLinkDependencies {
   readonly onRemoved: (by: MemberId) => void;
   /** Called when the member `by` reports a cluster version that this member can't apply. */
   readonly outdated: (by: MemberId, clusterVersion: number) => void;
-  /**
-   * Called when the member `by` has seen a later incarnation of this member, or a different boot with the
-   * same incarnation number. That means this member's disk was rolled back, and has lost the votes and
-   * entries of that incarnation.
-   */
+  /** Called when this member's disk was rolled back to an earlier state, and so has lost votes and entries. The member `by` reveals that: it has seen a later incarnation (process start) of this member, or another start with the same incarnation number. */
   readonly rolledBack?: ((by: MemberId) => void) | undefined;
   /** Called for each accepted envelope. */
   readonly onMessages: (from: MemberId, messages: readonly Message[]) => void;
@@ -68,14 +62,13 @@ interface KnownSender {
    */
   readonly subject: string;
   readonly incarnation: number;
+  /** The random number that the sender has chosen at its process start. */
   readonly bootNonce: number;
+  /** The highest cluster version that the sender can apply. */
   readonly clusterVersionMax: number;
 }
 
-/**
- * What a peer envelope tells its receiver about the receiver itself: that the receiver was removed, or which
- * incarnation of the receiver the sender knows.
- */
+/** The fields of an envelope that tell the receiver about itself. `receiverRemoved` says that the receiver was removed from the cluster. `knownStart` is the receiver's newest process start that the sender knows. */
 type ReceiverStatus = Pick<PeerEnvelope, "receiverRemoved" | "knownStart">;
 
 /** The kinds of message that a member sends while it looks for a leader. */
@@ -88,6 +81,7 @@ const LEADER_SEARCH_KINDS: readonly Message["kind"][] = ["pre-vote", "vote", "re
  * sender's newest known incarnation.
  */
 export class PeerLink {
+  /** Counts the bytes and failures of the messages to and from each peer. */
   readonly traffic = new PeerTraffic();
   /** The subjects of the messages to other members. */
   readonly #subjectByReceiver = new Map<MemberId, string>();
@@ -119,12 +113,12 @@ export class PeerLink {
     this.#subscription?.unsubscribe();
   }
 
-  /** @param members Removed members. They never come back under these ids. */
+  /** Sets the ids of the members that were removed from the cluster. These ids are never used again. */
   setRemoved(members: readonly MemberId[]): void {
     this.#removedMembers = new Set(members);
   }
 
-  /** @param version The applied cluster version. */
+  /** Sets the cluster version that this member has applied. Each envelope carries it. */
   setClusterVersion(version: number): void {
     this.#clusterVersion = version;
   }
@@ -199,10 +193,10 @@ export class PeerLink {
     const headers = this.dependencies.traces?.headersFor(messages);
     const envelope = this.#encodeEnvelope(to, messages, integrity, receiverStatus);
     const isSent = this.dependencies.transport.publish(this.#subjectTo(to), envelope, headers && { headers });
-    const counts = this.traffic.countsFor(to);
-    if (isSent) counts.sentBytes += envelope.length;
+    const trafficCounts = this.traffic.countsFor(to);
+    if (isSent) trafficCounts.sentBytes += envelope.length;
     else {
-      counts.failures += 1;
+      trafficCounts.failures += 1;
       if (messages.some(({ kind }) => kind === "heartbeat")) this.traffic.heartbeatFailures += 1;
     }
     return isSent;
@@ -300,17 +294,16 @@ export class PeerLink {
 
   #checkForRollback({ from, mark }: PeerEnvelope, knownStart: NonNullable<PeerEnvelope["knownStart"]>): void {
     const { incarnation, bootNonce } = this.options;
-    const isThisStart = knownStart.incarnation === incarnation && knownStart.bootNonce === bootNonce;
-    // Only a sender with this cluster's nonce is trusted. A sender with another nonce may remember a member
-    // with the same id from before a restore.
+    const isCurrentProcessStart = knownStart.incarnation === incarnation && knownStart.bootNonce === bootNonce;
+    // Trust the sender only if it has this cluster's nonce (`mark`), which tells apart clusters with the same id. A sender with another nonce may remember a member with the same id from before a restore.
     const isTrusted = mark === (this.options.mark ?? mark);
-    if (knownStart.incarnation >= incarnation && !isThisStart && isTrusted)
+    if (knownStart.incarnation >= incarnation && !isCurrentProcessStart && isTrusted)
       this.dependencies.rolledBack?.(from);
   }
 
   #drop(subject: string, why: string): void {
     this.#droppedMessageCount += 1;
-    // Logs only at powers of two, because a misconfigured peer sends many messages a second.
+    // Log only when the count of dropped messages is a power of two, because a misconfigured peer sends many messages a second.
     if ((this.#droppedMessageCount & (this.#droppedMessageCount - 1)) === 0) {
       this.dependencies.logger.warn("dropped a peer message", {
         subject,
@@ -330,15 +323,15 @@ function groupByReceiver(envelopes: readonly Envelope[]): Map<MemberId, Message[
 function splitBySize(messages: readonly Message[], bytesMax: number): (readonly Message[])[] {
   const batches: (readonly Message[])[] = [];
   let batchStart = 0;
-  let bytes = 0;
+  let batchBytes = 0;
   for (let index = 0; index < messages.length; index += 1) {
     const size = entryBytes(messages[index]!);
-    if (index > batchStart && bytes + size > bytesMax) {
+    if (index > batchStart && batchBytes + size > bytesMax) {
       batches.push(messages.slice(batchStart, index));
       batchStart = index;
-      bytes = 0;
+      batchBytes = 0;
     }
-    bytes += size;
+    batchBytes += size;
   }
   batches.push(batchStart === 0 ? messages : messages.slice(batchStart));
   return batches;

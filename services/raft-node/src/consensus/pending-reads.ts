@@ -23,12 +23,9 @@ interface DispatchedRead extends Requester {
  * read index.
  */
 interface EarlyRead {
+  /** The id of the read. */
   readonly id: number;
-  /**
-   * The id of the speculative request to the applier. It differs from `id`, which is used if the read must be
-   * repeated. Two threads may both answer the speculative request, and the second response must not be
-   * mistaken for the response to the repeated read.
-   */
+  /** The id of the speculative request to the applier. If the read must be repeated, the repeat uses `id` instead. The ids differ because two threads may both answer the speculative request. The second answer must not be mistaken for the response to the repeat. */
   readonly earlyRequestId: number;
   /** The speculative response, and the applied index of the state from which it was read. */
   response: { readonly bytes: Uint8Array; readonly index: number } | undefined;
@@ -52,8 +49,11 @@ const SLOW_READ_INDEX_MS = 500;
  */
 export class PendingReads {
   readonly counts: ReadCounts = { slow: 0, failed: 0 };
+  /** The linearizable reads that wait for their read index, by id. */
   readonly #unconfirmedReads = new Map<number, ReadAwaitingIndex>();
+  /** The reads that wait for the applier's response, by id. */
   readonly #dispatchedReads = new Map<number, DispatchedRead>();
+  /** The read that the applier is answering speculatively, before its read index is confirmed. */
   #earlyRead: EarlyRead | undefined;
   readonly #readIndexCallbacks = new Map<number, (index: LogIndex | undefined) => void>();
   #nextId = 1;
@@ -67,7 +67,7 @@ export class PendingReads {
   }
 
   /**
-   * Registers a linearizable read. It keeps `request`, which must not share memory with the receive buffer.
+   * Registers a linearizable read. The read keeps a reference to `request`, so `request` must not share memory with the receive buffer.
    *
    * @returns The id for Raft's `read-index` input.
    */
@@ -102,7 +102,7 @@ export class PendingReads {
   }
 
   /**
-   * Like `open`, for a caller that needs only the read index and reads nothing.
+   * Registers a request for a read index, for a caller that reads no keys. Returns the id for Raft's `read-index` input.
    *
    * @param settled Called once, with the index, or with `undefined` if no quorum confirmed it.
    */
@@ -112,10 +112,11 @@ export class PendingReads {
     return id;
   }
 
+  /** Called when Raft has confirmed `index` as the read index for the reads with these ids. */
   confirmed(ids: readonly number[], index: LogIndex, raftTerm: Term): void {
     const slowIfStartedBefore = this.dependencies.clock.now() - SLOW_READ_INDEX_MS;
     for (const id of ids) {
-      this.#settleConfirmation(id, index);
+      this.#runReadIndexCallback(id, index);
       const unconfirmedRead = this.#unconfirmedReads.get(id);
       if (unconfirmedRead === undefined) continue;
       this.#unconfirmedReads.delete(id);
@@ -134,16 +135,16 @@ export class PendingReads {
     }
   }
 
-  failed(ids: readonly number[], reason: "not-confirmed" | "overloaded", view: LeadershipView): void {
+  failed(ids: readonly number[], reason: "not-confirmed" | "overloaded", leadership: LeadershipView): void {
     for (const id of ids) {
-      this.#settleConfirmation(id, undefined);
+      this.#runReadIndexCallback(id, undefined);
       const unconfirmedRead = this.#unconfirmedReads.get(id);
       if (unconfirmedRead === undefined) continue;
       this.#unconfirmedReads.delete(id);
       if (this.#earlyRead?.id === id) this.#earlyRead = undefined;
       if (reason === "not-confirmed") this.counts.failed += 1;
       unconfirmedRead.span?.end(reason);
-      unconfirmedRead.respond(encodeRefusalResponse(reason, view));
+      unconfirmedRead.respond(encodeRefusalResponse(reason, leadership));
     }
   }
 
@@ -190,7 +191,7 @@ export class PendingReads {
     else this.#sendToApplier(id, dispatchedRead);
   }
 
-  #settleConfirmation(id: number, index: LogIndex | undefined): void {
+  #runReadIndexCallback(id: number, index: LogIndex | undefined): void {
     const settled = this.#readIndexCallbacks.get(id);
     if (settled === undefined) return;
     this.#readIndexCallbacks.delete(id);

@@ -17,17 +17,13 @@ interface PendingProposal extends Requester {
 export class Proposals {
   /** Proposals that Raft has neither accepted nor refused yet, by id. */
   readonly #submittedById = new Map<number, Requester>();
-  /**
-   * Accepted proposals by log index, sorted by term. An index has several proposals if this member's entry
-   * was overwritten and this member then led again. Until the index is committed, another member may still
-   * have the older entry and get it committed (Raft thesis §3.6.2). So the outcome of the older proposal is
-   * still unknown.
-   */
+  /** Accepted proposals by log index, sorted by term. An index can have several proposals: this member's entry was overwritten, and later this member became leader again and reused the index. The outcome of the older proposal is still unknown then. Until the index is committed, another member may still have the older entry and get it committed (Raft thesis §3.6.2). */
   readonly #pendingByIndex = new Map<LogIndex, PendingProposal[]>();
   /** The proposals whose latency is being measured, and which are not synced on this member's disk yet. */
   #unsyncedProposals: {
     readonly index: LogIndex;
     readonly span: RequestSteps;
+    /** The id of the log write that contains the proposal. `undefined` until that write has begun. */
     persistId: number | undefined;
   }[] = [];
   #nextId = 1;
@@ -36,7 +32,11 @@ export class Proposals {
     return this.#submittedById.size + this.#pendingByIndex.size;
   }
 
-  /** @returns The id for Raft's `propose` input. */
+  /**
+   * Registers a proposal that is about to be passed to Raft.
+   *
+   * @returns The id for Raft's `propose` input.
+   */
   open(requester: Requester): number {
     const id = this.#nextId;
     this.#nextId += 1;
@@ -81,24 +81,22 @@ export class Proposals {
     this.#unsyncedProposals = this.#unsyncedProposals.filter((proposal) => !isSynced(proposal));
   }
 
-  refused(id: number, reason: RefusalReason, view: LeadershipView): void {
+  refused(id: number, reason: RefusalReason, leadership: LeadershipView): void {
     const requester = this.#submittedById.get(id);
     if (requester === undefined) return;
     this.#submittedById.delete(id);
     requester.span?.end(`refused: ${reason}`);
-    requester.respond(encodeRefusal(reason, view));
+    requester.respond(encodeRefusal(reason, leadership));
   }
 
-  /**
-   * Takes entries that are about to be applied, and returns those for which a requester waits at this member.
-   */
+  /** Called with entries that are about to be applied. Returns the entries whose response a requester awaits at this member. Proposals that other entries have replaced are refused. */
   pendingResponses(entries: readonly EntryId[]): PendingResponse[] {
     const pendingResponses: PendingResponse[] = [];
     for (const entry of entries) {
       const proposalsAtIndex = this.#pendingByIndex.get(entry.index);
       if (proposalsAtIndex === undefined) continue;
       const committedProposal = proposalsAtIndex.find((pending) => pending.term === entry.term);
-      for (const pending of proposalsAtIndex) if (pending !== committedProposal) supersede(pending);
+      for (const pending of proposalsAtIndex) if (pending !== committedProposal) refuseAsSuperseded(pending);
       if (committedProposal === undefined) this.#pendingByIndex.delete(entry.index);
       else {
         committedProposal.span?.committed();
@@ -122,7 +120,7 @@ export class Proposals {
     }
   }
 
-  /** Returns the trace of one of these proposals, if any is sampled. */
+  /** Returns the trace context of the first given proposal that is sampled for tracing, if any. */
   traceOf(proposals: readonly Pick<EntryResponse, "index">[]): TraceContext | undefined {
     for (const { index } of proposals) {
       const context = this.#pendingByIndex.get(index)?.at(-1)?.span?.context;
@@ -142,21 +140,22 @@ export class Proposals {
   }
 }
 
-function supersede(pending: PendingProposal): void {
+/** Tells the requester that another entry has replaced its proposal in the log. */
+function refuseAsSuperseded(pending: PendingProposal): void {
   pending.span?.end("superseded");
   pending.respond(encodeRefusalResponse("superseded", { term: 0 as Term, leader: undefined }));
 }
 
 /** Encodes the Raft core's reason for refusing a proposal as a response for the gateway. */
-function encodeRefusal(reason: RefusalReason, view: LeadershipView): Uint8Array {
+function encodeRefusal(reason: RefusalReason, leadership: LeadershipView): Uint8Array {
   switch (reason) {
     case "transferring":
       // Another member is about to become leader, and this member does not know whether the transfer has
       // finished. So the gateway must ask the other members.
-      return encodeRefusalResponse("not-leader", { term: view.term, leader: undefined });
+      return encodeRefusalResponse("not-leader", { term: leadership.term, leader: undefined });
     case "not-established":
-      return encodeRefusalResponse("configuration-pending", view);
+      return encodeRefusalResponse("configuration-pending", leadership);
     default:
-      return encodeRefusalResponse(reason, view);
+      return encodeRefusalResponse(reason, leadership);
   }
 }

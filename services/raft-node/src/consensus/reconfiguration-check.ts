@@ -20,7 +20,7 @@ const LEARNER_READY_FRACTION = 0.9;
  *
  * @param status The status of the leader.
  * @param startedMembers The members that have published their client URLs, which proves that they have run.
- *   If such a member is down, a new leader has no other way to know that.
+ *   If such a member is down now, a new leader has no other way to know that it has ever run.
  * @param unnamedMembers The added members that haven't published their names. They may not know yet that they
  *   are members.
  * @returns The reason to refuse the change, or `undefined`.
@@ -35,33 +35,30 @@ export function checkReconfiguration(
   const configChange = toConfigurationChange(change);
   if (configChange === undefined) return undefined;
   const { configuration } = status;
-  const result = changeConfiguration(configuration, configChange);
-  if (!result.ok) return undefined;
+  const changeResult = changeConfiguration(configuration, configChange);
+  if (!changeResult.ok) return undefined;
   // A cluster of one must be able to grow. A learner has no vote, so it may always be removed.
   if (configChange.kind === "add-voter" && configuration.incoming.length === 1) return undefined;
   if (configChange.kind === "remove" && !isVoter(configuration, configChange.member)) return undefined;
 
   const { memberId, peers, witness } = status;
   const findPeer = (id: MemberId): PeerStatus | undefined => peers.find(({ member }) => member === id);
-  // A leader that removes itself sends no more entries. A new member that lacks the entry which added it
-  // never campaigns, and the other members may be unable to. So a new member must then have caught up to the
-  // commit index.
-  const isLeaderLeaving = !result.configuration.incoming.includes(memberId);
+  // A leader that removes itself sends no more entries. A new member never campaigns until it has the entry that added it, and the other members may be unable to campaign. So if the leader is leaving, a new member counts as started only once it has caught up to the commit index.
+  const isLeaderLeaving = !changeResult.configuration.incoming.includes(memberId);
   const minMatchIndex = (id: MemberId): number =>
     isLeaderLeaving && unnamedMembers.includes(id) ? status.commit : 1;
   const isStarted = (id: MemberId): boolean =>
     id === memberId || startedMembers.includes(id) || (findPeer(id)?.match ?? 0) >= minMatchIndex(id);
   const isActive = (id: MemberId): boolean => id === memberId || isHealthy(findPeer(id));
-  if (!isQuorum(result.configuration, isStarted, witness?.claims)) return "not-enough-started";
-  // Removing an unresponsive member can only help, unless the removal costs the other voters their witness
-  // (the external tie-breaker).
+  if (!isQuorum(changeResult.configuration, isStarted, witness?.claims)) return "not-enough-started";
+  // Removing an unresponsive member can only help, so it is allowed. The exception is a cluster with a witness (the external tie-breaker), because the removal may cost the other voters that witness.
   if (
     configChange.kind === "remove" &&
     !isActive(configChange.member) &&
     configuration.incomingObject === undefined
   )
     return undefined;
-  return isQuorum(result.configuration, isActive, witness?.claims) ? undefined : "unhealthy-cluster";
+  return isQuorum(changeResult.configuration, isActive, witness?.claims) ? undefined : "unhealthy-cluster";
 }
 
 function isLaggingLearner(id: MemberId, { configuration, peers, last }: RaftStatus): boolean {

@@ -15,27 +15,26 @@ import * as z from "zod";
  */
 const EXPECTED_VOTERS_FILE = "recovery.voters.json";
 export const VOTERS_FORMAT = 1;
-const VOTERS_JSON = {
+const EXPECTED_VOTERS_JSON = {
   format: VOTERS_FORMAT,
   schema: z.object({ clusterIds: z.array(ID), voters: z.int().positive() }),
 };
 const POLL_INTERVAL_MS = 1000;
 
 /**
- * Returns how many voters the cluster had before its recovery, or `undefined` unless the cluster with this id
- * waits for voters.
+ * Returns how many voters the cluster had before its recovery. Returns `undefined` if the cluster with this id isn't waiting for voters.
  *
  * @param directory The `--data-dir`.
  */
 export function readExpectedVoters(directory: string, clusterId: bigint | undefined): number | undefined {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start, or in a command
-  const stored = tryReadJsonFile(join(directory, EXPECTED_VOTERS_FILE), VOTERS_JSON);
+  const stored = tryReadJsonFile(join(directory, EXPECTED_VOTERS_FILE), EXPECTED_VOTERS_JSON);
   return stored?.clusterIds.some((id) => id === clusterId) === true ? stored.voters : undefined;
 }
 
 export function writeExpectedVoters(directory: string, clusterIds: bigint[], voters: number): void {
   // eslint-disable-next-line quorate/no-blocking-calls -- in a command
-  writeJsonFile(join(directory, EXPECTED_VOTERS_FILE), VOTERS_JSON, { clusterIds, voters });
+  writeJsonFile(join(directory, EXPECTED_VOTERS_FILE), EXPECTED_VOTERS_JSON, { clusterIds, voters });
 }
 
 /** Polls the expected-voters file of a running member, and removes it once the voters are back. */
@@ -57,10 +56,7 @@ export class ExpectedVoters implements Disposable {
       this.#timer = setAlignedInterval(dependencies.clock, POLL_INTERVAL_MS, () => void this.#check());
   }
 
-  /**
-   * The number of voters that the cluster should have. `undefined` unless the cluster currently has fewer
-   * voters.
-   */
+  /** The total number of voters that the cluster should have, if it currently has fewer. Otherwise `undefined`. */
   get unmetVoterCount(): number | undefined {
     const expectedCount = this.#expectedVoterCount;
     return expectedCount !== undefined && (this.dependencies.voters() ?? 1) < expectedCount
@@ -77,7 +73,7 @@ export class ExpectedVoters implements Disposable {
     this.#isChecking = true;
     const path = join(this.options.directory, EXPECTED_VOTERS_FILE);
     try {
-      const stored = parseStoredJson(await readFile(path, "utf8"), VOTERS_JSON, path);
+      const stored = parseStoredJson(await readFile(path, "utf8"), EXPECTED_VOTERS_JSON, path);
       // A file with another cluster id belongs to a later recovery.
       if (stored.clusterIds[0] !== this.options.clusterId) return;
       this.#expectedVoterCount = stored.voters;

@@ -24,12 +24,10 @@ import { SOURCES_FILE } from "@quorate/member-directory";
 import { parseStoredJson, readJsonFile, formatStoredJson } from "@quorate/storage";
 import * as z from "zod";
 
+/** The format number of `sources.json`, the file in which a member records where its backups are. */
 export const SOURCES_FORMAT = 1;
-/**
- * The maximum number of backup targets in the file. The list needs a limit, because the report of an agent
- * without a confirmed backup adds an entry and displaces none.
- */
-const TARGETS_MAX = 8;
+/** The maximum number of backup targets in the file. Without a limit the list could grow for ever: an agent that has no confirmed backup yet adds its entry without replacing any other. */
+const BACKUP_TARGETS_MAX = 8;
 /**
  * The maximum number of entries in `seen`, the list of targets known to have had backups. Each agent and each
  * `backup now --target` adds an entry. The least recently reported entries are dropped.
@@ -45,10 +43,12 @@ const BOUNDED_STRING = z.string().max(4096);
 const KNOWN_BACKUPS = z.object({
   /** The agent's name. Agents on different machines may each have a directory of the same path. */
   agent: BOUNDED_STRING,
+  /** Where the backups are stored: a directory or an S3 address. */
   target: BOUNDED_STRING,
   /** The cluster name under which the backups are stored. */
   cluster: BOUNDED_STRING,
   encryptionKeyFile: BOUNDED_STRING.optional(),
+  /** The paths of the files that the agent uses to access S3. */
   s3Files: S3_FILES_SCHEMA.optional(),
   /** The last revision that is known to be backed up in this target. */
   revision: z.int().optional(),
@@ -67,6 +67,7 @@ const SOURCES_JSON = {
       .array(KNOWN_TARGET_SCHEMA.extend({ cluster: BOUNDED_STRING }))
       .readonly()
       .optional(),
+    /** The paths of the credential files with which the member accesses the witness. */
     witnessFiles: S3_FILES_SCHEMA.optional(),
   }),
 };
@@ -75,11 +76,16 @@ const SOURCES_JSON = {
 const AGENT_REPORT = {
   format: 1,
   schema: KNOWN_BACKUPS.pick({ encryptionKeyFile: true, s3Files: true }).extend({
+    /** The backup agent that is currently active. */
     active: z.object({ name: BOUNDED_STRING }),
     targetAddress: BOUNDED_STRING,
+    /** The age of the oldest write that isn't backed up yet. Missing until a member has responded to the agent. */
     lagMs: z.number().optional(),
+    /** Why the agent can't confirm that the backups contain the cluster's writes. Missing if it has confirmed that. */
     unconfirmed: z.string().optional(),
+    /** The newest backup. */
     last: z.object({ revision: z.int() }).optional(),
+    /** `own` is the id of this cluster's backup history (its series of backups in the target). */
     histories: z.object({ own: BOUNDED_STRING }).optional(),
   }),
 };
@@ -95,10 +101,9 @@ export function readSources(directory: string): KnownSources {
 }
 
 /**
- * Returns the list of known backups, updated with an agent's report, the newest first. Other entries are
- * dropped only once this agent has a confirmed backup with at least their revision. An agent that starts
- * beside a stale surviving member has no such backup, and must not hide the backups that hold the missing
- * writes.
+ * Returns the list of known backups, updated with an agent's report, the newest first.
+ *
+ * Another entry is dropped only once the reporting agent has a confirmed backup with at least that entry's revision. This matters after a disaster: a new agent may start beside a surviving member with stale data. That agent must not hide the backups that hold the missing writes.
  */
 export function withAgentReport(
   knownBackups: readonly KnownBackups[],
@@ -111,7 +116,7 @@ export function withAgentReport(
     (backups) => backups.agent === active.name && backups.target === target,
   );
   const revision = isConfirmed ? last.revision : Math.max(previousEntry?.revision ?? 0, last?.revision ?? 0);
-  const history = revision === last?.revision ? report.histories?.own : previousEntry?.history;
+  const backupHistoryId = revision === last?.revision ? report.histories?.own : previousEntry?.history;
   const otherEntries = knownBackups.filter(
     (backups) => backups !== previousEntry && !(isConfirmed && (backups.revision ?? 0) <= revision),
   );
@@ -120,11 +125,11 @@ export function withAgentReport(
     target,
     cluster,
     ...(revision > 0 && { revision }),
-    ...(history && { history }),
+    ...(backupHistoryId && { history: backupHistoryId }),
     ...(encryptionKeyFile && { encryptionKeyFile }),
     ...(s3Files && { s3Files }),
   };
-  return [newEntry, ...otherEntries].slice(0, TARGETS_MAX);
+  return [newEntry, ...otherEntries].slice(0, BACKUP_TARGETS_MAX);
 }
 
 /** Keeps `sources.json` up to date, the file in which a running member records where its backups are. */
@@ -175,18 +180,18 @@ export class SourcesFile implements AsyncDisposable {
   }
 
   /**
-   * Records the target that the query names, if any, and returns all targets that have had backups.
+   * Records the backup target that the query names, if any. Returns all targets that have had backups.
    *
-   * @param query A `BackupMemoryQuery` in JSON.
+   * @param query A backup process's request to record or list targets: a `BackupMemoryQuery` in JSON.
    */
   recordAndListTargets(query: string): KnownTarget[] {
-    const { remember } = parseBackupMemoryQuery(query);
-    if (remember !== undefined) {
+    const { remember: targetToRecord } = parseBackupMemoryQuery(query);
+    if (targetToRecord !== undefined) {
       const otherTargets = (this.#sources.seen ?? []).filter(
         ({ target, agent, host }) =>
-          target !== remember.target || agent !== remember.agent || host !== remember.host,
+          target !== targetToRecord.target || agent !== targetToRecord.agent || host !== targetToRecord.host,
       );
-      const seen = [{ ...remember, cluster: this.options.cluster }, ...otherTargets].slice(
+      const seen = [{ ...targetToRecord, cluster: this.options.cluster }, ...otherTargets].slice(
         0,
         SEEN_TARGETS_MAX,
       );
@@ -194,11 +199,11 @@ export class SourcesFile implements AsyncDisposable {
       this.#saveIfDue();
     }
     const { backups, seen = [] } = this.#sources;
-    const agentOnlyBackups = backups.filter(
+    const backupsKnownOnlyFromReports = backups.filter(
       ({ agent, target, revision }) =>
         revision !== undefined && !seen.some((entry) => entry.agent === agent && entry.target === target),
     );
-    return [...seen, ...agentOnlyBackups.map(({ agent, target }) => ({ agent, target, fulls: [] }))];
+    return [...seen, ...backupsKnownOnlyFromReports.map(({ agent, target }) => ({ agent, target, fulls: [] }))];
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -228,7 +233,7 @@ export class SourcesFile implements AsyncDisposable {
       () => {
         this.#savedSources = sources;
         this.#pendingSave = undefined;
-        this.#saveIfDue(); // save changes made meanwhile: a command reports its target only once
+        this.#saveIfDue(); // save changes made during the write, because a `backup now` command reports its target only once
       },
       () => (this.#pendingSave = undefined), // the disk is full, and the next report tries again
     );

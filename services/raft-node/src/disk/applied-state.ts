@@ -12,13 +12,14 @@ import { QueueCensus } from "./queue-census";
 /** The current database and the state machine on it. A snapshot replaces both. */
 export class AppliedState {
   readonly storage: SnapshotStorage<StateColumn>;
+  /** Knows the names of the work queues in the store, and counts their jobs. */
   readonly queues = new QueueCensus();
   #stateMachine: StateMachine;
 
   constructor(
     private readonly dependencies: {
       readonly storage: SnapshotStorage<StateColumn>;
-      /** The reader thread's shared access to the database. */
+      /** The handle through which the reader thread shares the database. Closing it ends that thread's access. */
       readonly share?: { close(): void } | undefined;
     },
     private readonly options: StateMachineOptions = {},
@@ -37,8 +38,7 @@ export class AppliedState {
 
   /** Reads all cached state from the database again. */
   reload(): void {
-    // The reader thread could miss rows while the undo of a half-applied entry moves them back. So its access
-    // is closed, and the applier answers all reads from then on.
+    // If an entry is half applied, loading the state undoes it and moves rows back. The reader thread could miss rows meanwhile. So its access is closed, and the applier answers all reads from then on.
     if (isUnfinished(this.store)) this.dependencies.share?.close();
     this.#stateMachine = this.#load();
   }

@@ -26,10 +26,7 @@ export class CorruptStateError extends Error {
 
   constructor(
     message: string,
-    /**
-     * Whether no other member has a copy of this state. The marker file that fences a corrupt member records
-     * this too.
-     */
+    /** True if no other member has a copy of this state. The flag is also saved in the marker file that keeps a corrupt member from serving. */
     readonly isOnlyCopy: boolean,
   ) {
     super(message);

@@ -14,10 +14,12 @@ const MIB = 1024 * 1024;
 
 /** The sizes of the applied state's memtables and caches. */
 export interface StateMemory {
+  /** The sizes of RocksDB's memtables and block caches. */
   readonly store: Pick<
     RocksSnapshotStorageOptions<StateColumn>,
     "memtableBytes" | "cacheBytes" | "columnCacheBytesMax"
   >;
+  /** The size of the state machine's cache of key-values. */
   readonly rows: Pick<StateMachineOptions, "cacheBytesMax">;
 }
 
@@ -27,9 +29,7 @@ export interface StateMemory {
  * about 3000 files, and more with a small memory budget.
  */
 export function computeStateMemory(budget: MemoryBudget, quotaBytes: number): StateMemory {
-  // RocksDB keeps the blocks of deleted SST files until its cache is full. So the block cache of the "event"
-  // column, which holds the large values, fills up however small the store is. Unless the user has set a
-  // memory limit, that cache is capped at what the indexes of a full store need.
+  // The "event" column holds the large values. Its block cache fills up even if the store is small, because RocksDB keeps the blocks of deleted SST files until the cache is full. So unless the user has set a memory limit, that cache is capped at the size that the index blocks of a full store need.
   const eventCacheBytes =
     budget.limit.source === "machine" ? Math.max(Math.floor(quotaBytes / 256), 32 * MIB) : Infinity;
   return {

@@ -17,13 +17,12 @@ import { PAUSE_SUFFIX } from "@quorate/queue";
 import type { StateMachine } from "@quorate/state-machine";
 
 const SLASH = 0x2f;
-/**
- * `/jobs/` and `/dead/` are the path segments of keys that hold a job's payload. The segment is followed by a
- * job id, which begins with 16 digits.
- */
+/** A job's payload is stored under `QUEUE/jobs/ID`, or under `QUEUE/dead/ID` once the job is dead-lettered. The id begins with 16 digits. */
 const DEAD_SEGMENT = utf8("/dead/");
 const JOB_SEGMENTS = [utf8("/jobs/"), DEAD_SEGMENT];
+/** The bytes that follow a queue's name in the key that marks the queue as paused. */
 const PAUSE_SUFFIX_BYTES = utf8(PAUSE_SUFFIX);
+/** The length of "/jobs/", and of "/dead/". */
 const JOB_SEGMENT_BYTES = 6;
 const JOB_ID_DIGITS = 16;
 const QUEUE_NAME_BYTES_MAX = 256;
@@ -32,11 +31,7 @@ const QUEUE_NAME_BYTES_MAX = 256;
  * first job may not have waited longest.
  */
 const HEAD_JOBS_TO_READ = 16;
-/**
- * The maximum number of remembered names of queues that have dead-lettered jobs. A name costs far less than a
- * queue's counts and metrics. So a queue that doesn't fit into the metrics stays remembered until other
- * queues are cleaned up.
- */
+/** The maximum number of remembered names of queues that have dead-lettered jobs. The metrics cover only a limited number of queues. A name costs far less than a queue's counts and metrics, so further names are remembered here. Such a queue enters the metrics once other queues are cleaned up. */
 const QUEUES_WITH_DEAD_JOBS_MAX = 10_000;
 const NO_REVISION = 0 as Revision;
 
@@ -44,10 +39,7 @@ const NO_REVISION = 0 as Revision;
 export class QueueCensus {
   /** The names of the queues, as binary strings. */
   readonly #queueNames = new Set<string>();
-  /**
-   * The queues that have had a dead-lettered job. Such a job must raise the alert no matter how many other
-   * queues there are.
-   */
+  /** The queues that have had a dead-lettered job. They are kept in a separate set, because a dead-lettered job must raise the monitoring alert even if `#queueNames` is full. */
   readonly #queuesWithDeadJobs = new Set<string>();
   /**
    * The key prefix of the last job seen. A scan meets many jobs of one queue in a row, so further keys with
@@ -55,15 +47,16 @@ export class QueueCensus {
    */
   #lastJobPrefix: Uint8Array | undefined;
 
+  /** Called for each key that the state machine counts. Records the queue's name if the key belongs to a work queue. */
   readonly sawKey = (key: Uint8Array): void => {
     if (this.#lastJobPrefix !== undefined && matchesAt(key, 0, this.#lastJobPrefix)) return;
-    const nameBytes = key.length - PAUSE_SUFFIX_BYTES.length;
-    if (nameBytes > 0 && nameBytes <= QUEUE_NAME_BYTES_MAX && matchesAt(key, nameBytes, PAUSE_SUFFIX_BYTES)) {
-      if (this.#queueNames.size < QUEUES_MAX) this.#queueNames.add(binaryString(key.subarray(0, nameBytes)));
+    const queueNameLength = key.length - PAUSE_SUFFIX_BYTES.length;
+    if (queueNameLength > 0 && queueNameLength <= QUEUE_NAME_BYTES_MAX && matchesAt(key, queueNameLength, PAUSE_SUFFIX_BYTES)) {
+      if (this.#queueNames.size < QUEUES_MAX) this.#queueNames.add(binaryString(key.subarray(0, queueNameLength)));
       return;
     }
-    const lastOffset = Math.min(QUEUE_NAME_BYTES_MAX, key.length - JOB_SEGMENT_BYTES - JOB_ID_DIGITS);
-    for (let offset = 1; offset <= lastOffset; offset += 1) {
+    const lastSegmentOffset = Math.min(QUEUE_NAME_BYTES_MAX, key.length - JOB_SEGMENT_BYTES - JOB_ID_DIGITS);
+    for (let offset = 1; offset <= lastSegmentOffset; offset += 1) {
       if (
         key[offset] !== SLASH ||
         key[offset + JOB_SEGMENT_BYTES - 1] !== SLASH ||
@@ -87,8 +80,8 @@ export class QueueCensus {
     const isListHalfFull = this.#queueNames.size >= QUEUES_MAX / 2;
     return [...this.#queueNames, ...this.#overflowQueuesWithDeadJobs(store)].sort().flatMap((name) => {
       const queue = countQueue(name, store);
-      const jobs = queue.waiting + queue.delayed + queue.running + queue.dead;
-      if (!isListHalfFull || jobs > 0 || queue.isPaused === true) return queue;
+      const jobCount = queue.waiting + queue.delayed + queue.running + queue.dead;
+      if (!isListHalfFull || jobCount > 0 || queue.isPaused === true) return queue;
       this.#queueNames.delete(name);
       this.#lastJobPrefix = undefined;
       return [];
@@ -167,25 +160,24 @@ function countQueue(name: string, store: Pick<StateMachine, "inspect">): Counted
   const readSection = (section: string, limit = 0): RangeResponse =>
     readQueueSection(store, name, section, limit);
   const readyJobs = readSection("ready", HEAD_JOBS_TO_READ).kvs;
-  const delayed = readSection("delayed", 1);
+  const delayedSection = readSection("delayed", 1);
   // A delayed job also has a key under `taken/`, so subtract the delayed jobs.
-  const running = Math.max(0, readSection("taken").count - delayed.count);
-  const waiting = Math.max(0, readSection("jobs").count - running - delayed.count);
-  // If no worker is left, nobody requeues the jobs of a dead worker. These jobs have waited since about the
-  // time that worker last took a job.
+  const runningCount = Math.max(0, readSection("taken").count - delayedSection.count);
+  const waitingCount = Math.max(0, readSection("jobs").count - runningCount - delayedSection.count);
+  // If no worker is left, nobody requeues the jobs that a dead worker had taken. Such abandoned jobs have waited since about the time when that worker last took a job.
   const abandonedJobs =
-    waiting > 0 && readyJobs.length + running === 0 ? readSection("jobs", HEAD_JOBS_TO_READ).kvs : [];
+    waitingCount > 0 && readyJobs.length + runningCount === 0 ? readSection("jobs", HEAD_JOBS_TO_READ).kvs : [];
   const lastTakeRevision =
     abandonedJobs.length === 0 ? undefined : maxOf(abandonedJobs.map(({ modRevision }) => modRevision));
-  const timeOffset = `${name}/delayed/`.length;
-  const [nextDueTime] = delayed.kvs.map(({ key }) =>
-    Number(decodeUtf8(key.subarray(timeOffset, timeOffset + JOB_ID_DIGITS))),
+  const dueTimeOffset = `${name}/delayed/`.length;
+  const [nextDueTime] = delayedSection.kvs.map(({ key }) =>
+    Number(decodeUtf8(key.subarray(dueTimeOffset, dueTimeOffset + JOB_ID_DIGITS))),
   );
   return {
     name: keyText(binaryStringToBytes(name)),
-    waiting,
-    delayed: delayed.count,
-    running,
+    waiting: waitingCount,
+    delayed: delayedSection.count,
+    running: runningCount,
     dead: readSection("dead").count,
     isPaused: readKeys(store, binaryStringToBytes(name + PAUSE_SUFFIX), undefined).count > 0 || undefined,
     readyRevision:

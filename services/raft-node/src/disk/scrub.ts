@@ -28,7 +28,7 @@ export const SCRUB_STEP_ROWS = 500;
  * The estimated bytes of one scrub step, assuming rows of 256 bytes. With smaller rows a pass needs more
  * steps than planned, and takes longer than half of the scrub interval.
  */
-const STEP_BYTES_PLANNED = SCRUB_STEP_ROWS * 256;
+const ESTIMATED_STEP_BYTES = SCRUB_STEP_ROWS * 256;
 /**
  * The minimum pause between scrub steps. It leaves time for the thread's main work, even if there is much to
  * read.
@@ -42,7 +42,7 @@ const PAUSE_MIN_MS = 5;
  */
 export class Scrub {
   #pass: ScrubPass | undefined;
-  #startedAt = 0;
+  #passStartedAt = 0;
   #rowsRead = 0;
   #bytesRead = 0;
   #isPaused = false;
@@ -72,7 +72,7 @@ export class Scrub {
   }
 
   #beginPass(): void {
-    this.#startedAt = this.dependencies.clock.now();
+    this.#passStartedAt = this.dependencies.clock.now();
     this.#rowsRead = 0;
     this.#bytesRead = 0;
     this.#scheduleStep(this.#pauseMs);
@@ -91,15 +91,15 @@ export class Scrub {
   #endPass(): void {
     const { clock, reports } = this.dependencies;
     const { database, intervalMs } = this.options;
-    const tookMs = clock.now() - this.#startedAt;
+    const tookMs = clock.now() - this.#passStartedAt;
     this.#pass = undefined;
     reports.tell({ kind: "scrubbed", database, rows: this.#rowsRead, bytes: this.#bytesRead, tookMs });
     clock.setTimer(Math.max(PAUSE_MIN_MS, intervalMs - tookMs), () => this.#beginPass());
   }
 
   get #pauseMs(): number {
-    const steps = 1 + this.dependencies.estimateBytes() / STEP_BYTES_PLANNED;
-    return Math.max(PAUSE_MIN_MS, this.options.intervalMs / 2 / steps);
+    const estimatedStepCount = 1 + this.dependencies.estimateBytes() / ESTIMATED_STEP_BYTES;
+    return Math.max(PAUSE_MIN_MS, this.options.intervalMs / 2 / estimatedStepCount);
   }
 
   #scheduleStep(delayMs: number): void {
@@ -162,16 +162,16 @@ export class LogPass implements ScrubPass {
     if (from > last) return undefined;
     // The previous chain hash is read again, because the log may have been truncated and rewritten since the
     // last step.
-    let previousChain = from === compacted.index + 1 ? chain : this.#read(from - 1, from - 1)[0]!.chain;
+    let previousChainHash = from === compacted.index + 1 ? chain : this.#read(from - 1, from - 1)[0]!.chain;
     let bytes = 0;
     const entries = this.#read(from, Math.min(last, from + SCRUB_STEP_ROWS - 1));
     for (const entry of entries) {
-      if (crcChainHash(previousChain, entry) !== entry.chain) {
+      if (crcChainHash(previousChainHash, entry) !== entry.chain) {
         throw new StorageCorruptionError(
           `log entry ${entry.index} does not continue the log: its chain hash does not match`,
         );
       }
-      previousChain = entry.chain;
+      previousChainHash = entry.chain;
       bytes += entry.data.length;
     }
     this.#nextIndex = from + entries.length;

@@ -5,10 +5,7 @@ import type { MemberId } from "@quorate/raft";
 import { jsonWithIds } from "@quorate/storage";
 import type { PlacementAnnouncement } from "../sites/placements";
 
-/**
- * Healing requests are JSON messages on the receiver's `Subjects.bootstrap`. Only raft-nodes may publish
- * there, so only a process that could be a peer can send such a request. Builds without healing don't answer.
- */
+/** Healing requests are JSON messages, sent to the receiving member's bootstrap subject (`Subjects.bootstrap`). Only raft-nodes may publish there, so only a process that could be a peer can send such a request. Builds without healing don't answer. */
 
 /** A process without usable data that asks to become a member. */
 export interface Applicant {
@@ -21,14 +18,9 @@ export interface Applicant {
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
-  /**
-   * The role that the applicant requests. The field is transmitted to other builds, so it can't be renamed.
-   */
+  /** The role that the applicant requests, such as "voter" or "spare". The field is transmitted to other builds, so it can't be renamed. */
   readonly wish: RequestedRole;
-  /**
-   * Set if the applicant is a pod of a StatefulSet. Such an applicant never replaces a member with another
-   * name, because that member's pod will come back.
-   */
+  /** True if the applicant must never replace a member with another name. A pod of a StatefulSet sets this, because the other member's pod will come back. */
   readonly onlyAdds?: boolean | undefined;
   /** The highest cluster version that the applicant can apply. */
   readonly clusterVersionMax: number;
@@ -45,12 +37,9 @@ export interface Applicant {
 
 /** A request to the leader. */
 export type HealRequest =
-  /**
-   * Asks the leader to add the applicant to the cluster. With `isTrial` the request is a dry run: nothing
-   * changes, and "granted" means that the applicant would be added now.
-   */
+  /** Asks the leader to add the applicant to the cluster. With `isTrial` the request is a dry run: nothing changes, and the response "granted" means that the applicant would be added now. */
   | { readonly kind: "admit"; readonly applicant: Applicant; readonly isTrial: boolean }
-  /** Asks whether this id is still a member. The verdict is "expired" if it was removed. */
+  /** Asks whether this id is still a member. The response is "expired" if the member was removed. */
   | { readonly kind: "check"; readonly id: MemberId; readonly clusterId: bigint }
   /**
    * Asks the leader to remove the member permanently, without a replacement. With `ifSilent`, the member is
@@ -63,7 +52,7 @@ export type HealRequest =
  * and so receive each other's messages on that member's subject.
  */
 export interface ClusterScoped {
-  /** The identity of the sender's cluster, if it knows that. */
+  /** The identity (id and nonce) of the sender's cluster, if the sender knows it. Despite its name, the field holds no past data. */
   readonly history?: ClusterIdentity | undefined;
 }
 
@@ -78,29 +67,31 @@ export interface Survey extends ClusterScoped {
 
 export interface SurveyReport extends ClusterScoped {
   readonly kind: "report";
+  /** The number of the sender's current process start. */
   readonly incarnation: number;
+  /** The sender's applied index. */
   readonly applied: number;
   readonly isServing: boolean;
   /** True if the sender's disk hangs, or if the sender is stopped at an entry that it can't apply. */
   readonly isStuck: boolean;
   /** The peer URLs that the sender advertises. */
   readonly peerUrls?: readonly string[] | undefined;
+  /** How strongly the sender is preferred as leader. */
   readonly leaderPriority: number;
   /** The members named in the survey that have answered the sender's ping. */
   readonly answering: readonly MemberId[];
   /** Whether each member has ever started, keyed by member id in hexadecimal. */
   readonly hasRun: Readonly<Record<string, boolean>>;
-  /**
-   * The initial members with which the sender agreed to bootstrap the cluster. These members may have voted
-   * before the log records that they have started.
-   */
+  /** The initial members with which the sender agreed to bootstrap the cluster. They are listed because they may already have voted, even if the log doesn't record yet that they have started. */
   readonly founders?: readonly bigint[] | undefined;
 }
 
 export type HealMessage =
   HealRequest | AdmissionVerdict | Survey | SurveyReport | (PlacementAnnouncement & ClusterScoped);
 
+/** The JSON fields whose value is a 64-bit id in hexadecimal. */
 const ID_FIELDS = ["id", "clusterId", "formerId"];
+/** The JSON fields whose value is a list of such hexadecimal ids. */
 const ID_LIST_FIELDS = ["about", "answering", "founders"];
 const REQUESTED_ROLES: readonly RequestedRole[] = ["return", "voter", "spare", "standby"];
 
