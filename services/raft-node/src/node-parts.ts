@@ -15,16 +15,18 @@ export interface NodePart {
   start?(): void;
   /** Called when the member begins to serve clients. */
   serve?(): void;
-  /** Called when the member stops serving clients. It may be called twice, and without `serve`. */
+  /** Called when the member stops serving clients. It may be called twice, and even if `serve` was never called. */
   stopServing?(): void;
   stop?(): void;
   /** Called twice a second, for work that is less urgent than Raft. */
   tick?(): void;
   /** Called at the start of a member with data, and after each membership change. */
   membershipApplied?(membership: Membership): void;
+  /** The handlers for reports from the log writer and the applier, by kind of report. */
   readonly reports?: ReportHandlers;
 }
 
+/** The kinds of report for which a component has a handler. */
 type KindsHandledBy<Part> = Part extends { readonly reports: infer Handlers } ? keyof Handlers : never;
 type UnhandledKinds<Parts extends readonly NodePart[]> = Exclude<
   NodeReport["kind"],

@@ -40,12 +40,11 @@ export interface StoppableService {
   stop(): Promise<void>;
 }
 
-/**
- * The result of the start-up lifecycle, which decides how a member starts (such as bootstrap, join or
- * restart): the decision to run, and the `NodeHost` that gave the lifecycle its disk and network.
- */
+/** The result of the start-up lifecycle, which decides how a member starts (such as bootstrap, join or restart). */
 interface LifecycleResult {
+  /** The object that has performed the lifecycle's disk and network operations. */
   readonly host: NodeHost;
+  /** The lifecycle's final decision: under which identity, and with which data, the member runs. */
   readonly run: Run;
 }
 
@@ -64,10 +63,7 @@ export interface NodeProcessDependencies extends Pick<NodeEnvironment, "quaranti
    * are stopped before the raft-node. If they fail to start, the process exits.
    */
   readonly startDependents?: (node: RunningNode) => Promise<StoppableService>;
-  /**
-   * The broker of `quorate member`. It is started before the raft-node, which needs it, and stopped after the
-   * raft-node.
-   */
+  /** The broker of `quorate member`. The raft-node needs this broker. So the broker starts before the raft-node, and stops after it. */
   readonly broker?: StoppableService;
 }
 
@@ -88,12 +84,13 @@ export class NodeProcess {
    */
   #resolvedOptions: NodeOptions | undefined;
   #runningNode: RunningNode | undefined;
+  /** Removes the members whose pods a Kubernetes scale-down has ended. */
   #scaleIn: ScaleIn | undefined;
   #dependentServices: StoppableService | undefined;
-  #httpServer: ProbeServer | undefined;
+  #probeServer: ProbeServer | undefined;
   #isStopping = false;
   #isFencingOrRestarting = false;
-  /** Tells the other members of corruption that is found before the node is up. */
+  /** Notifies the other members that this member is corrupt. It is used if the corruption is found before the raft-node runs. */
   #announceCorruption: ((why: string) => Promise<void>) | undefined;
 
   constructor(
@@ -106,27 +103,26 @@ export class NodeProcess {
     const { logger, tracing, startDependents, directLink, quarantined } = this.dependencies;
     enforceMemoryLimit(options.memoryLimit, logger);
     const crashCause = "a bug, or unforeseen corruption";
-    onUnexpectedError((error) => this.#die(crashCause, error));
+    onUnexpectedError((error) => this.#exitAfterError(crashCause, error));
     onStopSignals(logger, (signal) => {
       if (!this.#isStopping) logger.info("stopping", { signal });
       void this.#shutDown(0);
     });
     try {
-      // The health and metrics endpoints come first, so that a supervisor sees that the process is starting.
-      // In `quorate member` the node has no addresses for them, and the gateway serves them.
-      this.#httpServer = await ProbeServer.listen(probeServerOptions(options), {
+      // Start the health and metrics endpoints first, so that a supervisor sees that the process is starting. Inside `quorate member`, the raft-node has no listen addresses for these endpoints, because the gateway serves them.
+      this.#probeServer = await ProbeServer.listen(probeServerOptions(options), {
         logger,
         ready: this.#createReadinessChecks(),
         live: [
           {
             name: "threads",
-            run: (reportVerdict) =>
-              this.#runningNode ? this.#runningNode.threadCheck.run(reportVerdict) : reportVerdict(undefined),
+            run: (reportProblem) =>
+              this.#runningNode ? this.#runningNode.threadCheck.run(reportProblem) : reportProblem(undefined),
           },
         ],
         registry: createEndpointMetrics(() => this.#runningNode),
       });
-      loadEngine(); // once, so that no worker thread has to choose or compile the storage engine
+      loadEngine(); // Load the storage engine once here, so that no worker thread has to choose or compile it.
       repairOverlaidData(options.dataDir, logger);
       const { host, run } = this.dependencies.lifecycleResult ?? (await this.#runLifecycle());
       const resolvedOptions = resolveNodeOptions(options, run);
@@ -140,7 +136,7 @@ export class NodeProcess {
         failed: (threadName, error) => {
           if (isCorruption(error))
             this.#onCorruption({ part: threadName === "applier" ? "state" : "log", why: error.message });
-          else this.#die(`the ${threadName} thread ended`, error);
+          else this.#exitAfterError(`the ${threadName} thread ended`, error);
         },
         logRead: (announceCorruption) => {
           this.#announceCorruption = announceCorruption;
@@ -160,7 +156,7 @@ export class NodeProcess {
         },
         denied: (error) => this.denied(error),
       });
-      if (this.#isFencingOrRestarting) return; // the process exits after notifying the other members
+      if (this.#isFencingOrRestarting) return; // Stop here if the member is fencing itself or restarting. The process ends once the other members are notified.
       await host[Symbol.asyncDispose](); // from now on the raft-node answers the other initial members
       tuneV8(options.memoryLimit);
       logger.info("member is up", {
@@ -190,23 +186,20 @@ export class NodeProcess {
   }
 
   #startScaleIn(node: RunningNode): ScaleIn | undefined {
-    const { memberFiles, kubernetesAccount: account, autoHeal, name } = this.options;
+    const { memberFiles, kubernetesAccount: serviceAccountDirectory, autoHeal, name } = this.options;
     if (!autoHeal || memberFiles === undefined) return undefined;
     return new ScaleIn(name, {
       status: () => node.status(),
       files: () => readdir(memberFiles),
       replicas:
-        account === undefined ? undefined : () => readReplicas(parsePodName(name).set, account, process.env),
+        serviceAccountDirectory === undefined ? undefined : () => readReplicas(parsePodName(name).set, serviceAccountDirectory, process.env),
       requestRemoval: (request) => node.requestFromLeader({ kind: "leave", ...request }, 0),
       clock: systemClock,
       logger: this.dependencies.logger,
     });
   }
 
-  /**
-   * The member's id as shown in logs and in the fence marker file. It is "unknown" if corruption is found
-   * before the id is known.
-   */
+  /** The member's id as shown in logs and in the fence marker (the file that records corruption). It is "unknown" if corruption is found before the id is known. */
   get #displayId(): string {
     const ids =
       this.#resolvedOptions ?? this.dependencies.lifecycleResult?.run.identity ?? this.options.givenIds;
@@ -224,10 +217,7 @@ export class NodeProcess {
     });
   }
 
-  /**
-   * Exits because the broker has denied an operation. Also called for other services of this process that log
-   * in to the broker.
-   */
+  /** Exits because the broker has denied an operation. The other services in this process call this method too, when the broker denies one of their operations. */
   denied(error: BrokerDeniedError): void {
     if (this.#isStopping) return;
     this.dependencies.logger.error(`ending: ${error.message}`);
@@ -249,7 +239,7 @@ export class NodeProcess {
     await this.#scaleIn?.[Symbol.asyncDispose]();
     await this.#runningNode?.stop();
     await this.dependencies.broker?.stop();
-    await this.#httpServer?.[Symbol.asyncDispose]();
+    await this.#probeServer?.[Symbol.asyncDispose]();
   }
 
   /**
@@ -266,10 +256,10 @@ export class NodeProcess {
       synchronousCheck("not_stopping", () => (this.#isStopping ? "this process ends" : undefined)),
       ...nodeCheckNames.map((name): HealthCheck => ({
         name,
-        run: (reportVerdict) => {
+        run: (reportProblem) => {
           const check = currentNodeChecks().find((candidate) => candidate.name === name);
-          if (check === undefined) reportVerdict("this process is starting");
-          else check.run(reportVerdict);
+          if (check === undefined) reportProblem("this process is starting");
+          else check.run(reportProblem);
         },
       })),
     ];
@@ -316,14 +306,14 @@ export class NodeProcess {
     const { dataDir, clusterId } = this.#resolvedOptions!;
     const { logger } = this.dependencies;
     logger.warn(`this member stops voting: ${retirementText(cause)}`);
-    const peersNotified = this.#runningNode?.retire(cause.state === "diverged").catch(() => undefined);
+    const peerNotification = this.#runningNode?.retire(cause.state === "diverged").catch(() => undefined);
     try {
       changeRecord(dataDir, (record) => markRetired(record, cause, clusterId));
     } catch (error) {
       logger.error("ending: the record of this member could not be written", { error: asError(error) });
       process.exit(EXIT.storageFailed);
     }
-    await Promise.race([peersNotified, pause(ANNOUNCE_TIMEOUT_MS)]);
+    await Promise.race([peerNotification, pause(ANNOUNCE_TIMEOUT_MS)]);
     await this.#restart();
   }
 
@@ -358,27 +348,23 @@ export class NodeProcess {
     if (this.#isFencingOrRestarting) return;
     this.#isFencingOrRestarting = true;
     this.#isStopping = true;
-    const marker = this.#writeFenceMarker({ part, why }, this.#runningNode?.isOnlyCopy() ?? false);
+    const fenceMarker = this.#writeFenceMarker({ part, why }, this.#runningNode?.isOnlyCopy() ?? false);
     const { dataDir } = this.options;
     const logMessage =
-      this.options.autoHeal && !marker.isOnlyCopy
+      this.options.autoHeal && !fenceMarker.isOnlyCopy
         ? `the data are corrupt: ${why}`
-        : `ending: ${explainFence(dataDir, marker)}`;
+        : `ending: ${explainFence(dataDir, fenceMarker)}`;
     this.dependencies.logger.error(logMessage, {
       member: this.#displayId,
       part,
     });
-    const peersNotified =
+    const peerNotification =
       this.#runningNode?.leaveAfterCorruption(why) ?? this.#announceCorruption?.(why) ?? Promise.resolve();
     const healOrExit = (): Promise<never> => this.#healOrExit(EXIT.fenced);
-    Promise.race([peersNotified, pause(ANNOUNCE_TIMEOUT_MS)]).then(healOrExit, healOrExit);
+    Promise.race([peerNotification, pause(ANNOUNCE_TIMEOUT_MS)]).then(healOrExit, healOrExit);
   }
 
-  /**
-   * Restarts the member if `--auto-heal` is on and a fence marker file was written, because the next start
-   * finds the marker and heals. Otherwise exits: without the marker, a restart would only fail in the same
-   * way.
-   */
+  /** Restarts the member if `--auto-heal` is on and the corruption is recorded in the fence marker file. The next start finds that file and heals the member. Otherwise the process exits, because without the file a restart would fail in the same way. */
   async #healOrExit(exitCode: number): Promise<never> {
     const { autoHeal, dataDir } = this.options;
     try {
@@ -392,10 +378,7 @@ export class NodeProcess {
     process.exit(exitCode);
   }
 
-  /**
-   * Writes the fence marker. It never throws: the disk that can't store the marker may be the corrupt one,
-   * and the process must exit in any case.
-   */
+  /** Writes the fence marker file, which tells the next start that the data are corrupt. This method never throws. The write may fail because the disk itself is faulty, and the process must exit in any case. */
   #writeFenceMarker({ part, why }: DetectedCorruption, isOnlyCopy: boolean): FenceMarker {
     const { dataDir, name } = this.options;
     const fencedAt = new Date().toISOString();
@@ -423,8 +406,7 @@ export class NodeProcess {
    * sense.
    */
   async #failStart(error: Error): Promise<never> {
-    // Corruption that prevents opening the state is fenced like corruption that is found later. In both cases
-    // the data can be fetched from another member.
+    // If corruption keeps the state database from opening, write the same fence marker as for corruption that is found later. In both cases the data can be fetched from another member.
     if (error instanceof CorruptStateError)
       this.#writeFenceMarker({ part: "state", why: error.message }, error.isOnlyCopy);
     else if (this.options.autoHeal && isCorruption(error))
@@ -440,7 +422,7 @@ export class NodeProcess {
   }
 
   /** Ends a running process after an error. */
-  #die(cause: string, error: Error): void {
+  #exitAfterError(cause: string, error: Error): void {
     // The process is already ending, and must first notify the other members.
     if (this.#isFencingOrRestarting) return;
     if (error instanceof DivergedError)

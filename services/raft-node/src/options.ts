@@ -47,10 +47,7 @@ import {
 export interface NodeOptions extends ParsedNodeOptions {
   readonly memberId: MemberId;
   readonly clusterId: bigint;
-  /**
-   * The cluster's lineage (its identity, with those of the clusters that it replaces) as stored in the
-   * member's record, without the cluster id. Default: no nonce and no ancestors.
-   */
+  /** The cluster's lineage as stored in the member's record, without the cluster id. Default: the cluster replaces no other cluster, and has no nonce to tell it from a cluster with the same id. */
   readonly lineage?: Omit<Lineage, "clusterId"> | undefined;
 }
 
@@ -65,17 +62,11 @@ export interface ParsedNodeOptions extends BrokerSettings, LogSettings, TlsSetti
   readonly dataDir: string;
   readonly initialCluster: readonly InitialMember[];
   readonly initialClusterState: "new" | "join" | "existing";
-  /**
-   * Makes this member the only one of a new cluster, after the old one has lost its majority for good. See
-   * `startup/force-new-cluster/`.
-   */
+  /** Makes this member the only member of a new cluster, after the old cluster has permanently lost its majority. See `startup/force-new-cluster/`. */
   readonly forceNewCluster: boolean;
-  /** True if the raft-node runs inside `quorate member`, whose broker rejects former members. */
+  /** True if the raft-node runs inside `quorate member`. The embedded broker of that command rejects former members. */
   readonly isInMember?: boolean;
-  /**
-   * The log index from `--void-entry`: those requests of this entry that can't be applied are dropped. See
-   * `apply/`.
-   */
+  /** The log index from `--void-entry`. If requests in that entry fail to apply, they are skipped, so that the cluster can go on. See `apply/`. */
   readonly voidEntry?: number | undefined;
   readonly clientUrls: readonly string[];
   /** The advertised peer URLs. If there are none, the member list shows the URLs of the brokers. */
@@ -85,29 +76,36 @@ export interface ParsedNodeOptions extends BrokerSettings, LogSettings, TlsSetti
   /** The memory limit of the process in bytes. See `memoryBudget`. */
   readonly memoryLimit?: number | undefined;
   readonly electionTimeoutMs: number;
+  /** How many committed entries may wait to be applied. Beyond that, proposals are refused. */
   readonly applyBacklogMax: number;
+  /** How many read requests may wait at once. Further reads are refused. */
   readonly readsMax: number;
   /** The automatic compaction. `undefined`: history is kept until a client compacts. */
   readonly autoCompaction: AutoCompaction | undefined;
   /** The storage quota. Infinity: no quota. */
   readonly quotaBytes: number;
+  /** Whether an alarm ends by itself once its cause is gone ("auto"), or only when an operator disarms it ("manual"). */
   readonly alarmClear: AlarmClearing;
   readonly autoHeal: boolean;
   /** How long a voter must be unresponsive before a spare replaces it, such as "1m". */
   readonly autoHealAfter: string;
+  /** How often healing may replace a member of the same name within an hour. */
   readonly autoHealLimit: number;
+  /** This member's failure domain, such as a rack, a zone or a data centre. */
   readonly site?: string | undefined;
+  /** A leader transfers the leadership to a voter with a higher priority. */
   readonly leaderPriority: number;
+  /** If true, this member stays a learner until a site switch or failover gives its site the votes. */
   readonly standby: boolean;
+  /** The address of the witness: external storage that breaks the tie between two halves of the voters. */
   readonly witness?: string | undefined;
   /** The role that this member requests when it joins a cluster that has no member of its name. */
   readonly requestedRole: RequestedRole;
+  /** How long to wait for a broker at the start. */
   readonly brokerWaitMs: number;
-  /**
-   * The number of applied log entries, and their total size, to keep for lagging followers. See
-   * `RaftOptions`.
-   */
+  /** How many applied log entries to keep for lagging followers. See `RaftOptions`. */
   readonly logKeepEntries: number;
+  /** The maximum total size of the applied log entries that are kept for lagging followers. */
   readonly logKeepBytes: number;
   /**
    * When the anchor file, which records where the log ends, is synced to disk. "strict": before each
@@ -119,6 +117,7 @@ export interface ParsedNodeOptions extends BrokerSettings, LogSettings, TlsSetti
   readonly ballastBytes: number;
   /** How often the leader compares the hashes of all members. `undefined`: never. */
   readonly corruptCheckMs: number | undefined;
+  /** Whether the member compares its key-values with those of the other members before it serves. */
   readonly initialCorruptCheck: "on" | "off";
   /**
    * The time in which the background scrub reads all data on disk once, to detect corruption. `undefined`: no
@@ -386,7 +385,7 @@ function checkInitialClusterByNames(options: OptionsOf<typeof NODE_OPTIONS>): st
   const initialMembers = parseInitialMembers(initialCluster, cluster);
   if (
     (["name", "id"] as const).some(
-      (key) => new Set(initialMembers.map((member) => member[key])).size < initialMembers.length,
+      (uniqueField) => new Set(initialMembers.map((member) => member[uniqueField])).size < initialMembers.length,
     )
   )
     return ["--initial-cluster names a member or a peer URL twice"];
@@ -427,30 +426,30 @@ function checkInitialClusterByIds(memberId: string, options: OptionsOf<typeof NO
  * @throws {InformationRequest} for `--help` and `--version`.
  */
 export function parseNodeOptions(argv: readonly string[], env: Environment): ParsedNodeOptions {
-  const { memberId, clusterId, ...parsed } = parseFlags(argv, env);
-  const { name, cluster, peerUrls, join: mustJoin = false } = parsed;
+  const { memberId, clusterId, ...parsedFlags } = parseFlags(argv, env);
+  const { name, cluster, peerUrls, join: mustJoin = false } = parsedFlags;
   const givenIds =
     memberId === undefined
       ? undefined
       : { memberId: parseHexId(memberId), clusterId: parseHexId(clusterId!) };
-  const clusterState = mustJoin ? "join" : (parsed.initialClusterState ?? (givenIds ? "existing" : "new"));
+  const clusterState = mustJoin ? "join" : (parsedFlags.initialClusterState ?? (givenIds ? "existing" : "new"));
   const initialCluster = parseInitialMembers(
-    parsed.initialCluster ?? (clusterState === "new" ? [name] : []),
+    parsedFlags.initialCluster ?? (clusterState === "new" ? [name] : []),
     cluster,
   );
   return {
-    ...parsed,
-    ...parseStoreOptions(parsed),
+    ...parsedFlags,
+    ...parseStoreOptions(parsedFlags),
     givenIds,
     mustJoin,
     initialCluster,
     initialClusterState: clusterState,
-    autoHeal: parsed.autoHeal || mustJoin,
-    // If the ids are given as flags, a standby that an operator has removed must not add itself again.
-    requestedRole: givenIds === undefined || mustJoin ? requestedRoleOf(parsed) : "return",
+    autoHeal: parsedFlags.autoHeal || mustJoin,
+    // The role "return" lets a process only replace its own earlier identity. It is used if the ids are given as flags, so that a standby that an operator has removed doesn't add itself again.
+    requestedRole: givenIds === undefined || mustJoin ? requestedRoleOf(parsedFlags) : "return",
     cluster: parseClusterName(cluster),
-    listenMetricsUrls: parsed.listenMetricsUrls ?? [],
-    clientUrls: parsed.clientUrls ?? [],
+    listenMetricsUrls: parsedFlags.listenMetricsUrls ?? [],
+    clientUrls: parsedFlags.clientUrls ?? [],
     peerUrls: peerUrls ?? initialCluster.find((initialMember) => initialMember.name === name)?.peerUrls ?? [],
   };
 }
@@ -458,16 +457,16 @@ parseNodeOptions.variables = parseFlags.variables;
 
 /** Validates the {@link NODE_SETTINGS}, and returns one error message for each invalid setting. */
 export function checkNodeSettings(settings: NodeSettings): string[] {
-  const isValidDuration = (parseDurationMs(settings.autoHealAfter) ?? 0) >= INTERVAL_MS_MIN;
-  const problems = isValidDuration ? [] : ["--auto-heal-after needs a time such as 30s or 10m, 1s at least"];
+  const isAutoHealAfterValid = (parseDurationMs(settings.autoHealAfter) ?? 0) >= INTERVAL_MS_MIN;
+  const errorMessages = isAutoHealAfterValid ? [] : ["--auto-heal-after needs a time such as 30s or 10m, 1s at least"];
   for (const name of ["corruptCheckTime", "scrubInterval"] as const)
     if (parseDurationMs(settings[name]) === undefined)
-      problems.push(`--${flagName(name)} needs a time such as 30m or 24h, or 0`);
+      errorMessages.push(`--${flagName(name)} needs a time such as 30m or 24h, or 0`);
   const witnessProblem = settings.witness === undefined ? undefined : addressProblem(settings.witness);
-  if (witnessProblem !== undefined) problems.push(`--witness: ${witnessProblem}`);
-  if (readAutoCompaction(settings) !== "invalid") return problems;
+  if (witnessProblem !== undefined) errorMessages.push(`--witness: ${witnessProblem}`);
+  if (readAutoCompaction(settings) !== "invalid") return errorMessages;
   return [
-    ...problems,
+    ...errorMessages,
     settings.autoCompactionMode === "revision"
       ? "--auto-compaction-retention needs a number of revisions in this mode"
       : "--auto-compaction-retention needs a time such as 10m or 1h30m, 1s at least, or a number of hours",
@@ -517,6 +516,7 @@ function readAutoCompaction(settings: NodeSettings): ReturnType<typeof parseAuto
   return parseAutoCompaction(mode ?? (defaultsToSpaceMode ? "space" : "periodic"), retention);
 }
 
+/** The shortest time that the options for healing, corruption checks and scrubs can be set to. */
 const INTERVAL_MS_MIN = 1000;
 
 /**

@@ -50,7 +50,7 @@ import { NodeParts, type NodePart, type NodeReport, type HandlingAllReports } fr
 export interface RaftNodeOptions extends ConsensusOptions {
   /** The rate limit for fetching a snapshot from another member. */
   readonly snapshotBytesPerSecondMax: number;
-  /** The flow-control window of a snapshot fetch, in chunks. */
+  /** How many chunks of a snapshot may be in flight at once while it is fetched. */
   readonly snapshotWindowChunks: number;
   readonly quota: QuotaOptions;
   /** How often the remaining TTL of a long lease is written to the log; by default once a minute. */
@@ -66,11 +66,11 @@ export interface RaftNodeOptions extends ConsensusOptions {
   readonly healing: Pick<HealerOptions, "spareAfterMs" | "replacementsPerHourMax" | "initialMembers">;
   /** Whether this member rejoins the cluster automatically after it was replaced. */
   readonly autoHeal: boolean;
-  /** This member's site and leader priority. Default: no site, and the usual priority. */
+  /** This member's site and leader priority. Default: no site, and `DEFAULT_LEADER_PRIORITY`. */
   readonly placement?: Placement | undefined;
   /** The address of `--witness`. */
   readonly witness?: string | undefined;
-  /** `undefined`: only clients compact. */
+  /** The settings of automatic compaction. If `undefined`, only clients compact the history. */
   readonly autoCompaction: AutoCompaction | undefined;
   /**
    * The unsafe flags with which this process was started. The member's status lists them until the next
@@ -101,10 +101,7 @@ export interface RaftNodeDependencies
     Pick<SiteRequestHandlerDependencies, "failover">,
     Pick<NodeWitnessDependencies, "witness">,
     Pick<NodeServerDependencies, "waits" | "backupsReported" | "backupMemory"> {
-  /**
-   * Returns those fields of the machine's status report that the process knows. `RaftNode` adds the omitted
-   * fields.
-   */
+  /** Returns the facts about this machine for the member's status, such as memory and disk space. `RaftNode` adds the fields that this type omits. */
   readonly machine: () => Omit<
     ReturnType<NodeServerDependencies["machine"]>,
     "space" | "spares" | "absences" | "sites" | "standbys"
@@ -128,7 +125,7 @@ export interface RaftNodeDependencies
    * been counted yet. Default: 0.
    */
   readonly liveBytes?: () => number;
-  /** The ages of past revisions at start-up, oldest first. Default: unknown. */
+  /** How long ago past revisions were written, as of this member's start, oldest first. Default: unknown. */
   readonly historyAges?: readonly RevisionAge[];
   /** Records the cluster's events and the times of revisions. Default: nothing is recorded. */
   readonly timeline?: Timeline;
@@ -156,15 +153,9 @@ export interface NodeCounts extends Readonly<ReadCounts> {
 
 /** How often the leader looks for expired leases (etcd: 500 ms). A lease may outlive its TTL by as much. */
 const LEASE_SCAN_MS = 500;
-/**
- * How many slow ticks (3 seconds in all) a member waits without a leader for the source member of a recovery.
- * After that, the member accepts requests anyway, so that an operator can log in.
- */
-const SOURCE_WAIT_TICKS = 3000 / LEASE_SCAN_MS;
-/**
- * The timeouts of a snapshot fetch. `giveUpMs` is slightly shorter than the time for which the sender keeps
- * an idle snapshot view open.
- */
+/** After a recovery, this member needs data from the recovery's source member. This is how many lease scans (3 seconds in all) it waits for that member while it has no leader. After that, it accepts requests anyway, so that an operator can log in. */
+const RECOVERY_SOURCE_WAIT_TICKS = 3000 / LEASE_SCAN_MS;
+/** The timeouts of a snapshot fetch. The fetch is abandoned after `giveUpMs`, which is slightly shorter than the time for which the sender keeps an idle snapshot open. */
 const SNAPSHOT_TIMEOUTS = { responseTimeoutMs: 2000, giveUpMs: 25_000 };
 
 /**
@@ -184,15 +175,19 @@ export class RaftNode {
   readonly #applier: ApplyBatcher;
   readonly #lessor: LeaseKeeper;
   readonly #expiredLeases = new ExpiredLeases();
+  /** Raises the NOSPACE alarm when the store reaches its quota. */
   readonly #spaceAlarm: SpaceAlarm;
   readonly #spaceMonitor: SpaceMonitor;
   readonly #consensus: Consensus;
+  /** Decides when this member may exit after it was removed from the cluster. */
   readonly #removalHandshake: RemovalHandshake;
+  /** Publishes this member's name and client URLs through the Raft log. */
   readonly #attributePublisher: AttributePublisher;
   readonly #versionRaiser: ClusterVersionRaiser;
   readonly #healer: Healer;
   readonly #siteRequestHandler: SiteRequestHandler;
   readonly #witness: NodeWitness;
+  /** Asks the leader whether this member was removed while it was out of contact. Only set with `--auto-heal`. */
   readonly #removalCheck: RemovalCheck | undefined;
   readonly #corruptionMonitor: CorruptionMonitor;
   readonly #hashCheck: HashCheck;
@@ -208,14 +203,12 @@ export class RaftNode {
   readonly #snapshotFetcher: SnapshotFetcher;
   /** Drives leases, the quota and other work that is less urgent than Raft. */
   readonly #slowTicker: Ticker;
+  /** All components of the raft-node, with their hooks for start, stop, ticks and reports. */
   readonly #parts: NodeParts;
   #hasStartedServing = false;
-  /**
-   * Whether the applied state belongs to the current cluster. That is so once the state has the member list
-   * from the log or a snapshot, and includes any revision jump that a restore or recovery requires.
-   */
+  /** Whether the applied state belongs to the current cluster. For that, the state must have the member list, from the log or a snapshot. After a restore or recovery, it must also include the revision jump, which raises the revision above all that clients may have seen. */
   #hasClusterState = false;
-  #isLeaving = false;
+  #isLeavingAfterCorruption = false;
   #isStatusEndpointOpen = false;
   #ticksWaitingForRecoverySource = 0;
   #isFenced: boolean;
@@ -236,8 +229,7 @@ export class RaftNode {
     const { start, position, membership, condition, onCorrupt, removed: onRemoved } = dependencies;
     const { memberId } = options.raft;
     const { clusterId } = start.identity;
-    // The Raft loop and the other parts need each other. So these parts get a reference that looks up the
-    // loop with each message.
+    // The Raft loop and the other components depend on each other, and the loop doesn't exist yet. So the components get a reference that looks up the loop for each message.
     const raft: ActorRef<RaftMessage> = { tell: (message) => this.#consensus.tell(message) };
     const view = (): NodeView => this.#consensus.view();
 
@@ -293,12 +285,12 @@ export class RaftNode {
     );
     this.#corruptionMonitor.opened(position);
     this.#applyFailureHandler = new ApplyFailureHandler({ memberId }, { raft, view, clock, logger });
-    const reportRemoval = (why: string): void => scheduler.post(() => onRemoved(why));
+    const scheduleOnRemoved = (why: string): void => scheduler.post(() => onRemoved(why));
     this.#membership = membership;
     this.#isFenced = dependencies.isFenced === true;
     this.#removalHandshake = new RemovalHandshake(
       { memberId },
-      { queryRemoval: (member) => peers.queryRemoval(member), retire: reportRemoval },
+      { queryRemoval: (member) => peers.queryRemoval(member), retire: scheduleOnRemoved },
     );
     this.#attributePublisher = new AttributePublisher(options, {
       transport,
@@ -318,8 +310,7 @@ export class RaftNode {
       {
         ...options.healing,
         placement: options.placement,
-        // After a recovery, the former members rejoin automatically, so they must be admitted even without
-        // `--auto-heal`. After a failover that is unnecessary, because they are still in the member list.
+        // After a recovery, the former members rejoin as new members, so they must be admitted even without `--auto-heal`. After a failover that is unnecessary, because the former members are still in the member list.
         admitsOnlyReplacements:
           !options.autoHeal && !options.lineage?.ancestors.some(({ isFailover }) => isFailover !== true),
         memberId,
@@ -368,7 +359,7 @@ export class RaftNode {
           subjects,
           clock,
           clusterIdentity: { clusterId, mark: options.lineage?.mark },
-          retire: reportRemoval,
+          retire: scheduleOnRemoved,
           receivedBytesOf,
           leader: () => view().raft.leader,
         },
@@ -470,7 +461,7 @@ export class RaftNode {
     return this.#witness;
   }
 
-  /** Asks the brokers whether another member has no subscription. See `PeerLink.probe`. */
+  /** Checks whether another member has disappeared from the brokers, which means that it has no subscription there. See `PeerLink.probe`. */
   probe(member: MemberId, withinMs: number, onResult: (isAbsent: boolean) => void): void {
     this.#consensus.peers.probe(member, withinMs, onResult);
   }
@@ -486,7 +477,7 @@ export class RaftNode {
   /** Whether this member serves clients, and is not about to stop. */
   get isServing(): boolean {
     return (
-      this.#hasStartedServing && !this.#isLeaving && this.#consensus.view().raft.repairUntil === undefined
+      this.#hasStartedServing && !this.#isLeavingAfterCorruption && this.#consensus.view().raft.repairUntil === undefined
     );
   }
 
@@ -504,7 +495,7 @@ export class RaftNode {
    * that the leader raises the alarm, and transfers the leadership if it can.
    */
   async leaveAfterCorruption(why: string, withinMs: number): Promise<void> {
-    this.#isLeaving = true;
+    this.#isLeavingAfterCorruption = true;
     this.#parts.stopServing();
     this.#snapshotServer.close();
     this.#corruptionMonitor.announceCorruption(why);
@@ -533,10 +524,7 @@ export class RaftNode {
     return leader !== undefined && this.isServing && this.#healer.sites[hexId(leader)] !== site;
   }
 
-  /**
-   * Retains compacted history from `revision` on, for a limited time, because the watch fan-out in this
-   * process still needs it. `undefined` releases the history.
-   */
+  /** Keeps the history from `revision` on for a limited time, even if it gets compacted. The watch fan-out in this process still needs that history. `undefined` releases it. */
   keepHistoryFrom(revision: Revision | undefined): void {
     this.#applier.tell({ kind: "keep-history", from: revision });
   }
@@ -633,14 +621,12 @@ export class RaftNode {
       {
         serve: () => this.#server.open(),
         stopServing: () => this.#server.close(),
-        // If the source member of a recovery never appears, the operator must be able to log in here and fail
-        // over again. So the request server opens after a timeout, but watches are not served yet. A restored
-        // member without a leader accepts logins too, for `quorate doctor`.
+        // After a recovery, the source member (whose data the cluster continues with) may never appear. The operator must then be able to log in here and fail over again. So the request server opens after a timeout, but watches are not served yet. A restored member without a leader accepts logins too, for `quorate doctor`.
         tick: () => {
           const isRecoveryPending = this.#awaitsRecovery || hasPendingRevisionJump(this.#membership);
           this.#ticksWaitingForRecoverySource =
             isRecoveryPending && !view().raft.leader ? this.#ticksWaitingForRecoverySource + 1 : 0;
-          if (this.#ticksWaitingForRecoverySource === SOURCE_WAIT_TICKS && !this.#isLeaving)
+          if (this.#ticksWaitingForRecoverySource === RECOVERY_SOURCE_WAIT_TICKS && !this.#isLeavingAfterCorruption)
             this.#server.open();
         },
       },
@@ -650,8 +636,7 @@ export class RaftNode {
         reports: {
           feed: forwardToFeedServer,
           "history-answer": forwardToFeedServer,
-          // The next watch feed report contains the events of these proposals. Their trace is saved now,
-          // because the traces end when the Raft loop handles the responses.
+          // Save the trace of the answered proposals for the next feed report, which contains their events. This must happen now, because the Raft loop ends the traces when it handles the responses.
           answers: ({ responses }) => {
             if (tracer.enabled) this.#feedServer.nextTrace = consensus.loop.traceOf(responses);
           },
@@ -785,9 +770,7 @@ export class RaftNode {
       applier: this.#spaceMonitor.withKeySampling(this.#applier),
       onTick: () => {
         this.#slowTicker.nudge();
-        // These two run on every Raft tick, because they are urgent. Until the cluster version is raised, a
-        // new cluster can't have users and stores large values twice. Until this member's attributes are in
-        // the log, the member counts as never started.
+        // The version raiser and the attribute publisher run on every Raft tick, because their work is urgent. Until the cluster version is raised, a new cluster can't have users and stores large values twice. Until this member's attributes are in the log, the member counts as never started.
         this.#versionRaiser.tick();
         this.#attributePublisher.tick();
       },
@@ -829,8 +812,7 @@ export class RaftNode {
         if (this.#hasClusterState || this.#precedesRevisionJump(membership)) return;
         this.#hasClusterState = true;
         this.#serve();
-        // The member whose data a recovery continues with is now the only voter, so it campaigns without
-        // waiting for an election timeout.
+        // After a recovery, the source member (whose data the cluster continues with) is the only voter. So it campaigns without waiting for an election timeout.
         if (!this.#isFenced && this.#precedesRecovery(this.dependencies.membership))
           this.#consensus.tell({ kind: "campaign", term: this.raftStatus.term });
       },
@@ -886,11 +868,7 @@ export class RaftNode {
     );
   }
 
-  /**
-   * Whether the state predates the revision jump of a restore or recovery, and so still has the old
-   * revisions. A watcher that started on such a state would continue across the jump, and never learn that
-   * writes were lost.
-   */
+  /** Whether the state still has the revisions from before a restore or recovery. Both of these make the revision jump to a higher value. A watcher that started before the jump would continue across it, and never learn that writes were lost. */
   #precedesRevisionJump(membership: Membership): boolean {
     const { clusterId, refoundedFrom } = this.dependencies.start.identity;
     // After `--force-new-cluster`, the log begins with the entries of the former cluster. That is true even
@@ -905,10 +883,7 @@ export class RaftNode {
     return precedesRecovery({ ancestors: [], ...this.options.lineage, clusterId }, membership);
   }
 
-  /**
-   * Whether this member has joined a recovery, but has not yet received the recovery's log entry from the
-   * source member. If the source member is lost, another failover must be possible with this member's data.
-   */
+  /** Whether this member has joined a recovered cluster, but still lacks the log entry that begins that cluster. The entry comes from the source member, whose data the cluster continues with. If the source member is lost, another failover must be possible with this member's data. */
   get #awaitsRecovery(): boolean {
     const { repairUntil, isStateIntact } = this.raftStatus;
     return isStateIntact && repairUntil?.index === 0 && this.#precedesRecovery(this.#membership);
@@ -919,7 +894,7 @@ export class RaftNode {
    * served even while the log is being repaired.
    */
   #serve(): void {
-    if (this.#isLeaving) return;
+    if (this.#isLeavingAfterCorruption) return;
     if (!this.#isStatusEndpointOpen) this.#server.openStatus();
     this.#isStatusEndpointOpen = true;
     if (

@@ -58,15 +58,12 @@ export interface HealLimits {
   readonly stableAfterMs: number;
   /** How often members of one name may be replaced within an hour. */
   readonly replacementsPerHourMax: number;
-  /**
-   * If set, a process is admitted to the cluster only as the replacement of the member that it was before. No
-   * process can add itself as a further member.
-   */
+  /** If true, a process is admitted only to replace its own earlier identity: the member with the same name. No process can add itself as an additional member. */
   readonly admitsOnlyReplacements?: boolean;
 }
 
 export interface MemberHealth {
-  /** True if the member serves, follows the leader, and has the leader's hash. */
+  /** True if the member serves, follows the leader, and has the same effect hash as the leader. */
   readonly isHealthy: boolean;
   /**
    * How long the member has been unresponsive: unreachable for all members, or reachable but unable to take
@@ -92,7 +89,7 @@ export interface HealInput {
   readonly healthOf: (member: MemberId) => MemberHealth;
   /** Returns the site of a member. Default: no site is known. */
   readonly siteOf?: (member: MemberId) => string | undefined;
-  /** True if the members' hashes differ, and no majority agrees. */
+  /** True if the members' effect hashes differ, and no majority of the voters has the same hash. */
   readonly hasHashDispute: boolean;
   /** The wall-clock time in milliseconds since 1970. */
   readonly now: number;
@@ -108,7 +105,7 @@ export interface HealStep {
 
 type WaitVerdict = Extract<AdmissionVerdict, { kind: "wait" }>;
 
-/** The maximum number of learners that healing admits. Each learner costs the leader as much as a voter. */
+/** The maximum number of learners that healing admits. The leader replicates to each learner, which is as much work as replicating to a voter. */
 export const LEARNERS_MAX = 8;
 const HOUR_MS = 3_600_000;
 /**
@@ -118,9 +115,9 @@ const HOUR_MS = 3_600_000;
 const STARTUP_GRACE_MS = 120_000;
 
 /**
- * Returns whether a learner will be promoted to a voter once it is stable. That includes a spare (a learner
- * kept in reserve) with `replaces` set, which asked to become a voter while the voter in `replaces` was
- * unhealthy. Such a spare replaces that voter, or becomes an additional voter if that voter comes back.
+ * Returns whether a learner will be promoted to a voter once it is stable.
+ *
+ * That includes a spare (a learner kept in reserve) whose `replaces` field names a voter. Such a spare has asked for a vote while the named voter was unhealthy. The spare replaces the named voter. If the named voter comes back instead, the spare becomes an additional voter.
  */
 export function isJoining({ standing, replaces }: ClusterMember): boolean {
   return standing === "joining" || replaces !== undefined;
@@ -135,26 +132,25 @@ export function hasRunByMember({ members }: Membership): SurveyReport["hasRun"] 
  * Decides on a request to the leader. Returns a verdict for the sender, or a membership change to propose
  * first.
  */
-export function evaluateHealRequest(request: HealRequest, input: HealInput): AdmissionVerdict | HealStep {
-  const verdict = immediateVerdict(request, input.membership);
+export function evaluateHealRequest(request: HealRequest, healInput: HealInput): AdmissionVerdict | HealStep {
+  const verdict = immediateVerdict(request, healInput.membership);
   if (verdict !== undefined) return verdict;
-  if (request.kind !== "admit") return evaluateLeaveRequest(request, input);
-  const outcome = evaluateApplicant(withListedPeerUrls(request.applicant, input), input);
+  if (request.kind !== "admit") return evaluateLeaveRequest(request, healInput);
+  const outcome = evaluateApplicant(withListedPeerUrls(request.applicant, healInput), healInput);
   const isAdmission = outcome.kind === "step" && outcome.change.kind === "admit";
   if (!request.isTrial || !isAdmission) return outcome;
-  const leaderLacksEntry = hasEntriesLeaderLacks(request.applicant, input);
-  return { ...grantedVerdict(input.membership), ...(leaderLacksEntry && { lacksEntry: leaderLacksEntry }) };
+  const leaderLacksEntry = hasEntriesLeaderLacks(request.applicant, healInput);
+  return { ...grantedVerdict(healInput.membership), ...(leaderLacksEntry && { lacksEntry: leaderLacksEntry }) };
 }
 
 /**
- * Returns the joining process with the peer URLs under which it must be listed. If the volumes of two members
- * were swapped, each member runs at the other's listed peer URLs. If one of the two then loses its data, the
- * address of the new process is listed for the other member. So the new process takes the listed URLs of the
- * member with its own name, and the member list keeps one entry per address.
+ * Returns the applicant (the process that asks to join) with the peer URLs that the member list must show for it.
+ *
+ * These differ from its own URLs only if the volumes of two members were swapped. Each of the two members then runs at the URLs that the list shows for the other. If one of them loses its data, its new process has an address that the list shows for the other member. So the applicant takes the listed URLs of the member with its own name. This way no address appears twice in the member list.
  */
-function withListedPeerUrls(applicant: Applicant, input: HealInput): Applicant {
-  const lastMovedMember = findLastMovedMember(applicant.peerUrls, input);
-  const sameNameMember = input.membership.members.find(({ name }) => name === applicant.name);
+function withListedPeerUrls(applicant: Applicant, healInput: HealInput): Applicant {
+  const lastMovedMember = findLastMovedMember(applicant.peerUrls, healInput);
+  const sameNameMember = healInput.membership.members.find(({ name }) => name === applicant.name);
   const wereVolumesSwapped =
     lastMovedMember !== undefined &&
     sameNameMember !== undefined &&
@@ -173,20 +169,20 @@ function findLastMovedMember(
   peerUrls: readonly string[],
   { membership: { members }, healthOf }: HealInput,
 ): { readonly member: ClusterMember; readonly runsAt: readonly string[] } | undefined {
-  const chain: NonNullable<ReturnType<typeof findLastMovedMember>>[] = [];
+  const movedMembers: NonNullable<ReturnType<typeof findLastMovedMember>>[] = [];
   for (;;) {
-    const urls = chain.at(-1)?.runsAt ?? peerUrls;
+    const urlsToLookUp = movedMembers.at(-1)?.runsAt ?? peerUrls;
     const member = members.find(
-      (candidate) => shareAnyUrl(candidate.peerUrls, urls) && healthOf(candidate.id).peerUrls !== undefined,
+      (candidate) => shareAnyUrl(candidate.peerUrls, urlsToLookUp) && healthOf(candidate.id).peerUrls !== undefined,
     );
-    if (member === undefined) return chain.at(-1);
+    if (member === undefined) return movedMembers.at(-1);
     const actualPeerUrls = healthOf(member.id).peerUrls!;
-    if (shareAnyUrl(actualPeerUrls, urls) || chain.some((link) => link.member === member)) return undefined;
-    chain.push({ member, runsAt: actualPeerUrls });
+    if (shareAnyUrl(actualPeerUrls, urlsToLookUp) || movedMembers.some((link) => link.member === member)) return undefined;
+    movedMembers.push({ member, runsAt: actualPeerUrls });
   }
 }
 
-/** Whether the applicant's old data have committed entries that the leader lacks. */
+/** Whether the old data of the applicant (the process that asks to join) contain committed entries that the leader lacks. */
 function hasEntriesLeaderLacks({ committed }: Applicant, { copy }: HealInput): boolean {
   if (committed === undefined) return false;
   return ["ahead", "diverged"].includes(
@@ -223,36 +219,34 @@ export function immediateVerdict(request: HealRequest, membership: Membership): 
  * Returns the membership change that the leader should propose without being asked, or the reason why healing
  * waits. Returns `undefined` if there is nothing to heal.
  */
-export function nextHealStep(input: HealInput): HealStep | WaitVerdict | undefined {
-  const { members, configuration } = input.membership;
+export function nextHealStep(healInput: HealInput): HealStep | WaitVerdict | undefined {
+  const { members, configuration } = healInput.membership;
   const outcomes = [
-    ...members.filter(isJoining).map((learner) => evaluateJoiningLearner(learner, input)),
+    ...members.filter(isJoining).map((learner) => evaluateJoiningLearner(learner, healInput)),
     ...members
       .filter(({ id }) => configuration.incoming.includes(id))
-      .map((voter) => evaluateVoter(voter, input)),
-    evaluateInterimVoter(input),
+      .map((voter) => evaluateVoter(voter, healInput)),
+    evaluateInterimVoter(healInput),
   ].filter((outcome) => outcome !== undefined);
   const step = outcomes.find(({ kind }) => kind === "step");
-  return step === undefined ? outcomes[0] : (findReasonToWait(input) ?? step);
+  return step === undefined ? outcomes[0] : (findReasonToWait(healInput) ?? step);
 }
 
-function evaluateApplicant(applicant: Applicant, input: HealInput): AdmissionVerdict | HealStep {
-  const { membership, healthOf, limits, now } = input;
+function evaluateApplicant(applicant: Applicant, healInput: HealInput): AdmissionVerdict | HealStep {
+  const { membership, healthOf, limits, now } = healInput;
   const { id, name, peerUrls, clientUrls } = applicant;
   // Wait during a joint configuration: a voter and its replacement are then both voters with the same name.
-  if (isJoint(membership.configuration)) return findReasonToWait(input)!;
-  const formerMembers = findFormerMembers(applicant, input);
+  if (isJoint(membership.configuration)) return findReasonToWait(healInput)!;
+  const formerMembers = findFormerMembers(applicant, healInput);
   if ("kind" in formerMembers) return refusedVerdict(formerMembers);
-  // Choose the member whose role the new process inherits. After an unfinished replacement, the name has both
-  // a voter and a learner, and the new process takes over from the learner. Otherwise a voter is preferred to
-  // a learner, so that the voter gets a replacement.
+  // Choose the former member whose role the applicant inherits. An unfinished replacement leaves both a voter and a learner with the applicant's name. In that case choose the learner. Otherwise prefer a voter to a learner, so that the voter gets a replacement.
   const formerMember =
     formerMembers.find(({ replaces }) => formerMembers.some((member) => member.id === replaces)) ??
     formerMembers.find((member) => !isLearner(membership, member.id)) ??
     formerMembers[0];
   const role =
     formerMember === undefined
-      ? roleForNewcomer(applicant, input)
+      ? roleForNewcomer(applicant, healInput)
       : inheritedRole(formerMember, applicant, membership);
   if ("kind" in role) return refusedVerdict(role);
   if (formerMember === undefined && limits.admitsOnlyReplacements === true)
@@ -263,7 +257,7 @@ function evaluateApplicant(applicant: Applicant, input: HealInput): AdmissionVer
     // applicant waited instead, it would replace that member as soon as the member restarts.
     const isRunningSteadily = stableMs >= limits.lostAfterMs;
     if (isRunningSteadily && hasOtherName(member, name))
-      return refusedVerdict(urlConflictRefusal(member, input));
+      return refusedVerdict(urlConflictRefusal(member, healInput));
     if (isRunningSteadily && member.peerUrls.join() !== peerUrls.join())
       return refusedVerdict({ kind: "name-taken", holder: member, peerUrls: member.peerUrls });
     if (unresponsiveMs === undefined)
@@ -274,17 +268,16 @@ function evaluateApplicant(applicant: Applicant, input: HealInput): AdmissionVer
       return waitBecause(`the members make sure that ${memberLabel(member)} is gone`);
   }
   const waitVerdict =
-    findReasonToWait(input) ??
-    (formerMember && checkReplacementRate(formerMember, ["lost", "silent"], input));
+    findReasonToWait(healInput) ??
+    (formerMember && checkReplacementRate(formerMember, ["lost", "silent"], healInput));
   if (waitVerdict !== undefined) return waitVerdict;
   const joiningMember = membership.members.find(
     (other) => other.standing === "joining" && healthOf(other.id).unresponsiveMs === undefined,
   );
-  // A learner makes no progress if the voter that it should replace is responsive again. Such a learner must
-  // not keep other members from joining.
+  // Only one member may join at a time. But don't wait for a learner that is meant to replace a voter which is responsive again, because that learner won't be promoted.
   if (
     joiningMember !== undefined &&
-    (joiningMember.replaces === undefined || !isResponsive(joiningMember.replaces, input))
+    (joiningMember.replaces === undefined || !isResponsive(joiningMember.replaces, healInput))
   )
     return waitBecause(`one member joins at a time, and ${memberLabel(joiningMember)} is not a voter yet`);
   const member = { id, name, peerUrls, clientUrls, ...role };
@@ -313,43 +306,38 @@ function describeRole(
     : role;
 }
 
-/**
- * Returns the members that the joining process was before, or whose peer URL it takes over. Returns a refusal
- * if the match is ambiguous or the takeover is forbidden.
- */
-function findFormerMembers(applicant: Applicant, input: HealInput): ClusterMember[] | AdmissionRefusal {
-  const { membership, limits } = input;
+/** Returns the members that the applicant (the process that asks to join) would replace: its own earlier identities, or the members that are listed with its peer URL. Returns a refusal if the match is ambiguous, or if the applicant may not take over that URL. */
+function findFormerMembers(applicant: Applicant, healInput: HealInput): ClusterMember[] | AdmissionRefusal {
+  const { membership, limits } = healInput;
   const { name, peerUrls } = applicant;
   const { members } = membership;
   // Compare only etcd-style peer URLs. A raft-node without peer URLs advertises the URLs of its brokers,
   // which all members share.
-  const ownUrls = peerUrls.filter((url) => /^(?:https?|unixs?):/.test(url));
+  const applicantUrls = peerUrls.filter((url) => /^(?:https?|unixs?):/.test(url));
   const sameNameMembers = members.filter((member) => member.name === name);
-  const sameUrlMembers = members.filter((member) => shareAnyUrl(member.peerUrls, ownUrls));
-  // A recovery lists the member that it started from at the address where that member runs. If volumes were
-  // swapped, another member is listed at the same address too.
-  const exactMatch = sameUrlMembers.find((member) => member.name === name);
-  const isUnrelated = (member: ClusterMember): boolean =>
-    exactMatch !== undefined &&
+  const sameUrlMembers = members.filter((member) => shareAnyUrl(member.peerUrls, applicantUrls));
+  // Two members can be listed at one address after a recovery. The recovery lists its source member at the address where that member really runs. If volumes were swapped, that address is already listed for another member.
+  const sameNameAndUrlMember = sameUrlMembers.find((member) => member.name === name);
+  const sharesUrlByAccident = (member: ClusterMember): boolean =>
+    sameNameAndUrlMember !== undefined &&
     hasOtherName(member, name) &&
-    member.peerUrls.every((url) => !ownUrls.includes(url) || exactMatch.peerUrls.includes(url)) &&
-    (member.replaces ?? member.id) !== (exactMatch.replaces ?? exactMatch.id);
-  const urlOwners = sameUrlMembers.filter((member) => !isUnrelated(member));
+    member.peerUrls.every((url) => !applicantUrls.includes(url) || sameNameAndUrlMember.peerUrls.includes(url)) &&
+    (member.replaces ?? member.id) !== (sameNameAndUrlMember.replaces ?? sameNameAndUrlMember.id);
+  const urlOwners = sameUrlMembers.filter((member) => !sharesUrlByAccident(member));
   const otherNamedOwner = urlOwners.find((holder) => hasOtherName(holder, name));
   const mayTakeOverUrl =
     mayReplaceOtherMember(applicant) &&
     limits.admitsOnlyReplacements !== true &&
     sameNameMembers.every((member) => urlOwners.includes(member));
-  if (otherNamedOwner !== undefined && !mayTakeOverUrl) return urlConflictRefusal(otherNamedOwner, input);
+  if (otherNamedOwner !== undefined && !mayTakeOverUrl) return urlConflictRefusal(otherNamedOwner, healInput);
   const formerMembers = urlOwners.length > 0 ? urlOwners : sameNameMembers;
-  const unreplacedMembers = formerMembers.filter(
+  const membersExceptReplacements = formerMembers.filter(
     ({ replaces }) => !formerMembers.some(({ id }) => id === replaces),
   );
-  if (unreplacedMembers.length <= 1) return formerMembers;
-  const otherNamedMember = unreplacedMembers.find((member) => member.name !== name);
-  if (otherNamedMember !== undefined) return urlConflictRefusal(otherNamedMember, input);
-  // If several members have both the name and the address of the joining process, all of them must be its
-  // earlier identities. The process inherits from one of these members, and the operator removes the other.
+  if (membersExceptReplacements.length <= 1) return formerMembers;
+  const otherNamedMember = membersExceptReplacements.find((member) => member.name !== name);
+  if (otherNamedMember !== undefined) return urlConflictRefusal(otherNamedMember, healInput);
+  // If several members have both the applicant's name and its address, they are all earlier identities of the applicant. The applicant inherits the role of one of them, and the operator removes the rest.
   return urlOwners.length > 0 ? formerMembers : { kind: "name-ambiguous", name };
 }
 
@@ -361,10 +349,10 @@ function hasOtherName(member: ClusterMember, name: string): boolean {
   return member.name !== name && member.name !== "";
 }
 
-function urlConflictRefusal(urlOwner: ClusterMember, input: HealInput): AdmissionRefusal {
-  const lastMovedMember = findLastMovedMember(urlOwner.peerUrls, input);
+function urlConflictRefusal(urlOwner: ClusterMember, healInput: HealInput): AdmissionRefusal {
+  const lastMovedMember = findLastMovedMember(urlOwner.peerUrls, healInput);
   return lastMovedMember === undefined
-    ? { kind: "url-taken", holder: urlOwner, isUnresponsive: !isResponsive(urlOwner.id, input) }
+    ? { kind: "url-taken", holder: urlOwner, isUnresponsive: !isResponsive(urlOwner.id, healInput) }
     : {
         kind: "url-outdated",
         holder: urlOwner,
@@ -376,7 +364,7 @@ function shareAnyUrl(urls: readonly string[], otherUrls: readonly string[]): boo
   return urls.some((url) => otherUrls.includes(url));
 }
 
-/** The role with which an applicant joins as a learner, and the voter that it is to replace. */
+/** The role of a process that joins as a learner. `standing` is what healing plans for the learner ("joining", "spare" or "standby"). `replaces` is the voter that the learner is to replace. */
 type LearnerRole = Pick<ClusterMember, "standing" | "replaces">;
 
 function inheritedRole(
@@ -391,9 +379,9 @@ function inheritedRole(
 }
 
 /** Returns the role of an applicant that was not a member before, or why it is refused. */
-function roleForNewcomer(applicant: Applicant, input: HealInput): LearnerRole | AdmissionRefusal {
+function roleForNewcomer(applicant: Applicant, healInput: HealInput): LearnerRole | AdmissionRefusal {
   const { name, wish: requestedRole } = applicant;
-  const { members, departures, configuration } = input.membership;
+  const { members, departures, configuration } = healInput.membership;
   if (configuration.learners.length >= LEARNERS_MAX)
     return { kind: "too-many-learners", learnersMax: LEARNERS_MAX };
   if (requestedRole === "standby") return { standing: "standby" };
@@ -401,12 +389,10 @@ function roleForNewcomer(applicant: Applicant, input: HealInput): LearnerRole | 
   // kept in reserve). Rejoining as a voter would enlarge the cluster.
   const wasReplacedBySpare = departures?.findLast((departure) => departure.name === name)?.why === "silent";
   if (wasReplacedBySpare || requestedRole === "spare") return { standing: "spare" };
-  const suspectedVoter = mayReplaceOtherMember(applicant) ? findSuspectedVoter(input) : undefined;
+  const suspectedVoter = mayReplaceOtherMember(applicant) ? findSuspectedVoter(healInput) : undefined;
   if (suspectedVoter !== undefined) return { standing: "spare", replaces: suspectedVoter };
   if (requestedRole === "voter") return { standing: "joining" };
-  // If disks were rolled back, the log may have lost the entry that published this member's name, so the
-  // member is listed without a name. Starting it again under the listed id would not help: it would give up
-  // that id again.
+  // After a disk rollback, the log may lack the entry that published the applicant's name. Its former id is then listed without a name. Restarting the process under that id would not help, because the process would give up the id again.
   const unnamedMember = members.find((member) => member.id === applicant.formerId && member.name === "");
   return unnamedMember === undefined
     ? { kind: "unknown-name", name }
@@ -417,29 +403,29 @@ function roleForNewcomer(applicant: Applicant, input: HealInput): LearnerRole | 
  * Returns the voter that is most likely dead and has no replacement yet. A voter that has just died counts
  * only as unhealthy, not yet as unresponsive.
  */
-function findSuspectedVoter(input: HealInput): MemberId | undefined {
-  const { membership, healthOf } = input;
+function findSuspectedVoter(healInput: HealInput): MemberId | undefined {
+  const { membership, healthOf } = healInput;
   return membership.configuration.incoming
     .filter((voter) => !healthOf(voter).isHealthy)
     .filter(
       (voter) =>
-        !membership.members.some(({ id, replaces }) => replaces === voter && isResponsive(id, input)),
+        !membership.members.some(({ id, replaces }) => replaces === voter && isResponsive(id, healInput)),
     )
     .sort((a, b) => (healthOf(b).unresponsiveMs ?? -1) - (healthOf(a).unresponsiveMs ?? -1))[0];
 }
 
 function evaluateJoiningLearner(
   learner: ClusterMember,
-  input: HealInput,
+  healInput: HealInput,
 ): HealStep | WaitVerdict | undefined {
-  const { membership, healthOf, limits } = input;
+  const { membership, healthOf, limits } = healInput;
   const memberToReplace = membership.members.find(({ id }) => id === learner.replaces);
   const isSpare = learner.standing === "spare";
   // `evaluateVoter` decides when a spare replaces an unresponsive voter.
-  if (isSpare && memberToReplace !== undefined && !isResponsive(memberToReplace.id, input)) return undefined;
+  if (isSpare && memberToReplace !== undefined && !isResponsive(memberToReplace.id, healInput)) return undefined;
   const voterToReplace = isSpare ? undefined : memberToReplace;
   const { stableMs, unresponsiveMs = 0 } = healthOf(learner.id);
-  if (voterToReplace !== undefined && isResponsive(voterToReplace.id, input)) {
+  if (voterToReplace !== undefined && isResponsive(voterToReplace.id, healInput)) {
     if (unresponsiveMs < limits.spareAfterMs)
       return waitBecause(
         `${memberLabel(voterToReplace)} answers again, so ${memberLabel(learner)} does not replace it`,
@@ -455,49 +441,44 @@ function evaluateJoiningLearner(
       change: { kind: "promote", id: learner.id },
       text: `${memberLabel(learner)} becomes a voter`,
     };
-  if (!isUnresponsiveFor(voterToReplace.id, limits.lostAfterMs, input))
+  if (!isUnresponsiveFor(voterToReplace.id, limits.lostAfterMs, healInput))
     return waitBecause(`the members make sure that ${memberLabel(voterToReplace)} is gone`);
   const text = `${memberLabel(learner)} becomes a voter in place of ${memberLabel(voterToReplace)}`;
   return { kind: "step", change: { kind: "replace", id: voterToReplace.id, by: learner }, text };
 }
 
-/**
- * After a failover, the member whose data the new cluster started from may be at a site that is not meant to
- * vote. That member is an interim voter. It becomes a standby once all responsive joining members have become
- * voters.
- */
-function evaluateInterimVoter(input: HealInput): HealStep | undefined {
-  const { members, configuration, interimVoter } = input.membership;
+/** Returns the step that demotes the interim voter, if that step is due. After a failover, the new cluster starts from the data of one member. If that member's site is not meant to vote, the member is only an interim voter. It becomes a standby once all responsive joining members have become voters. */
+function evaluateInterimVoter(healInput: HealInput): HealStep | undefined {
+  const { members, configuration, interimVoter } = healInput.membership;
   const interimMember = members.find(({ id }) => id === interimVoter && configuration.incoming.includes(id));
-  const voters = configuration.incoming.filter((id) => id !== interimVoter);
-  const isAnyMemberJoining = members.some((member) => isJoining(member) && isResponsive(member.id, input));
-  if (interimMember === undefined || isAnyMemberJoining || checkHealthyMajority(voters, input) !== undefined)
+  const permanentVoters = configuration.incoming.filter((id) => id !== interimVoter);
+  const isAnyMemberJoining = members.some((member) => isJoining(member) && isResponsive(member.id, healInput));
+  if (interimMember === undefined || isAnyMemberJoining || checkHealthyMajority(permanentVoters, healInput) !== undefined)
     return undefined;
   const text = `${memberLabel(interimMember)} has passed its data on to the voting site, and becomes a standby`;
-  return { kind: "step", change: { kind: "switch", voters }, text };
+  return { kind: "step", change: { kind: "switch", voters: permanentVoters }, text };
 }
 
-function evaluateVoter(voter: ClusterMember, input: HealInput): HealStep | WaitVerdict | undefined {
-  const { membership, healthOf, limits, now } = input;
+function evaluateVoter(voter: ClusterMember, healInput: HealInput): HealStep | WaitVerdict | undefined {
+  const { membership, healthOf, limits, now } = healInput;
   const replacements = membership.members.filter(
-    ({ id, replaces }) => replaces === voter.id && isResponsive(id, input),
+    ({ id, replaces }) => replaces === voter.id && isResponsive(id, healInput),
   );
   const isReplacementJoining = replacements.some(({ standing }) => standing === "joining");
-  // A machine that has joined to replace this voter is preferred, so that the general-purpose spares stay
-  // available.
+  // Prefer a learner that has joined to replace this particular voter. The other spares then stay available for any voter.
   const spares =
     replacements.length > 0
       ? replacements
       : membership.members.filter(
-          (member) => member.standing === "spare" && !isJoining(member) && !isAtStandbySite(member, input),
+          (member) => member.standing === "spare" && !isJoining(member) && !isAtStandbySite(member, healInput),
         );
-  if (spares.length === 0 || isReplacementJoining || isResponsive(voter.id, input)) return undefined;
+  if (spares.length === 0 || isReplacementJoining || isResponsive(voter.id, healInput)) return undefined;
   const replacementLabel = replacements.map(memberLabel)[0] ?? "A spare";
-  if (!isUnresponsiveFor(voter.id, limits.spareAfterMs, input))
+  if (!isUnresponsiveFor(voter.id, limits.spareAfterMs, healInput))
     return waitBecause(
       `${memberLabel(voter)} is silent. ${replacementLabel} takes its place after ${limits.spareAfterMs / 1000} s`,
     );
-  const spare = sortSparesBySite(spares, voter, input).find(
+  const spare = sortSparesBySite(spares, voter, healInput).find(
     ({ id }) => healthOf(id).stableMs >= limits.stableAfterMs,
   );
   if (spare === undefined) return waitBecause(`${memberLabel(voter)} is silent, and no spare is stable`);
@@ -505,7 +486,7 @@ function evaluateVoter(voter: ClusterMember, input: HealInput): HealStep | WaitV
   // The hourly limit counts only the earlier replacements by spares. A voter that has lost its disk too often
   // to be healed again must still be replaced by a spare.
   return (
-    checkReplacementRate(voter, ["silent"], input) ?? {
+    checkReplacementRate(voter, ["silent"], healInput) ?? {
       kind: "step",
       change: { kind: "displace", id: voter.id, by: spare.id, at: now },
       text,
@@ -518,15 +499,14 @@ function evaluateVoter(voter: ClusterMember, input: HealInput): HealStep | WaitV
  * becomes a voting site. If the spare replaced a voter of another site, a later switchover to the spare's
  * site would give that site one voter more than the operator has chosen.
  */
-function isAtStandbySite({ site }: ClusterMember, input: HealInput): boolean {
+function isAtStandbySite({ site }: ClusterMember, healInput: HealInput): boolean {
   if (site === undefined) return false;
-  const { members, configuration } = input.membership;
-  // A standby that has just rejoined under a new id has not published its site yet. It may be the only
-  // standby of this site, so assume that it belongs here.
+  const { members, configuration } = healInput.membership;
+  // A standby that has just rejoined under a new id has not published its site yet. It may be the only standby at the spare's site, so assume that it is at that site.
   const membersWithSites = members.map((member) =>
     member.clusterVersionMax === undefined &&
     isStandby(member) &&
-    !isUnresponsiveFor(member.id, STARTUP_GRACE_MS, input)
+    !isUnresponsiveFor(member.id, STARTUP_GRACE_MS, healInput)
       ? { site, ...member }
       : member,
   );
@@ -541,51 +521,52 @@ function isAtStandbySite({ site }: ClusterMember, input: HealInput): boolean {
 function sortSparesBySite(
   spares: readonly ClusterMember[],
   voter: ClusterMember,
-  input: HealInput,
+  healInput: HealInput,
 ): ClusterMember[] {
-  const { membership, siteOf } = input;
-  const rank = ({ id }: ClusterMember): number => {
+  const { membership, siteOf } = healInput;
+  const preferenceRank = ({ id }: ClusterMember): number => {
     const site = siteOf?.(id);
     if (site === undefined) return 1;
     if (site === siteOf?.(voter.id)) return 0;
     const isUnresponsiveAtSite = (otherVoter: MemberId): boolean =>
-      siteOf?.(otherVoter) === site && !isResponsive(otherVoter, input);
+      siteOf?.(otherVoter) === site && !isResponsive(otherVoter, healInput);
     return membership.configuration.incoming.some(isUnresponsiveAtSite) ? 2 : 1;
   };
-  return spares.toSorted((a, b) => rank(a) - rank(b));
+  return spares.toSorted((a, b) => preferenceRank(a) - preferenceRank(b));
 }
 
 function evaluateLeaveRequest(
   { id, ifSilent }: { readonly id: MemberId; readonly ifSilent?: boolean },
-  input: HealInput,
+  healInput: HealInput,
 ): AdmissionVerdict | HealStep {
-  const { membership, limits, now } = input;
+  const { membership, limits, now } = healInput;
   const member = membership.members.find((candidate) => candidate.id === id)!;
-  const label = memberLabel(member);
+  const leavingMemberLabel = memberLabel(member);
   // A joining member may be unresponsive because it is still starting. It has no vote yet, so waiting longer
   // for it does no harm.
-  const graceMs = Math.max(limits.lostAfterMs, isJoining(member) ? STARTUP_GRACE_MS : 0);
-  if (ifSilent === true && !isUnresponsiveFor(id, graceMs, input))
-    return waitBecause(`${label} leaves the cluster once it is silent`);
+  const requiredSilenceMs = Math.max(limits.lostAfterMs, isJoining(member) ? STARTUP_GRACE_MS : 0);
+  if (ifSilent === true && !isUnresponsiveFor(id, requiredSilenceMs, healInput))
+    return waitBecause(`${leavingMemberLabel} leaves the cluster once it is silent`);
   const remainingVoters = membership.configuration.incoming.filter((voter) => voter !== id);
   if (remainingVoters.length === 0) return refusedVerdict({ kind: "only-voter" });
-  const waitVerdict = findReasonToWait(input) ?? checkHealthyMajority(remainingVoters, input);
+  const waitVerdict = findReasonToWait(healInput) ?? checkHealthyMajority(remainingVoters, healInput);
   if (waitVerdict !== undefined) return waitVerdict;
-  const text = `${label} leaves the cluster`;
+  const text = `${leavingMemberLabel} leaves the cluster`;
   return { kind: "step", change: { kind: "leave", id, at: now }, text };
 }
 
 /** Returns the reason why healing must not change the membership now, if there is such a reason. */
-function findReasonToWait(input: HealInput): WaitVerdict | undefined {
-  const { configuration } = input.membership;
+function findReasonToWait(healInput: HealInput): WaitVerdict | undefined {
+  const { configuration } = healInput.membership;
   if (isJoint(configuration)) return waitBecause("another change of the members is not finished");
-  if (input.hasHashDispute) return waitBecause("the members' data differ, and no majority agrees");
+  if (healInput.hasHashDispute) return waitBecause("the members' data differ, and no majority agrees");
   // Half of the voters suffice if the cluster has a witness (an external tie-breaker). The new set of voters
   // has no witness at first, but needs none: the healthy half plus one healthy replacement is a majority.
-  if (couldBeQuorum(configuration, (id) => input.healthOf(id).isHealthy)) return undefined;
-  return checkHealthyMajority(configuration.incoming, input);
+  if (couldBeQuorum(configuration, (id) => healInput.healthOf(id).isHealthy)) return undefined;
+  return checkHealthyMajority(configuration.incoming, healInput);
 }
 
+/** Returns a "wait" verdict unless a majority of `voters` is healthy. */
 function checkHealthyMajority(voters: readonly MemberId[], { healthOf }: HealInput): WaitVerdict | undefined {
   const healthyCount = voters.filter((id) => healthOf(id).isHealthy).length;
   if (isMajority(healthyCount, voters.length)) return undefined;
@@ -594,12 +575,13 @@ function checkHealthyMajority(voters: readonly MemberId[], { healthOf }: HealInp
   );
 }
 
+/** Returns a "wait" verdict if members of this name were replaced too often within the last hour. Only departures with one of the `countedReasons` count. */
 function checkReplacementRate(
   { name }: ClusterMember,
   countedReasons: readonly Departure["why"][],
   { membership, now, limits }: HealInput,
 ): WaitVerdict | undefined {
-  // Use the absolute time difference, because an earlier leader's clock may have been far ahead.
+  // Use the absolute time difference. An earlier leader's clock may have been far ahead, so a departure can be dated in the future.
   const recentDepartures = (membership.departures ?? []).filter(
     (departure) =>
       departure.name === name &&

@@ -37,12 +37,14 @@ export interface HealerOptions extends Pick<
 > {
   readonly memberId: MemberId;
   readonly clusterIdentity: ClusterIdentity;
+  /** The number of this process start. It increases with each start of the member. */
   readonly incarnation: number;
   /** The peer URLs that this member advertises. */
   readonly peerUrls?: readonly string[];
   /** The initial members with which this member agreed to bootstrap the cluster. */
   readonly initialMembers?: readonly bigint[];
   readonly electionTimeoutMs: number;
+  /** This member's site and leader priority. */
   readonly placement?: Placement | undefined;
 }
 
@@ -50,6 +52,7 @@ export interface HealerDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly raft: ActorRef<RaftMessage>;
+  /** Returns this member's current Raft status and applied state. */
   readonly view: () => NodeView;
   readonly clock: Clock;
   /** Returns the milliseconds since 1970. */
@@ -60,8 +63,9 @@ export interface HealerDependencies {
   readonly isServing: () => boolean;
   /** Whether this member is stopped at an entry that it can't apply. */
   readonly isStoppedAtFailedEntry: () => boolean;
-  /** Whether this member's log certainly lacks an entry. */
+  /** Returns true if this member's log is certain not to contain the given entry. */
   readonly lacks: (entry: LogEnd) => boolean;
+  /** Records healing steps, and the reasons for waiting, in the cluster's timeline of events. */
   readonly timeline?: { healed(text: string): void; healingWaits(why: string): void };
   /** Whether a member has the same effect hash (the hash of all applied changes) as this member. */
   readonly agrees: (member: MemberId) => boolean;
@@ -80,16 +84,15 @@ const LOST_AFTER_ELECTION_TIMEOUTS = 3;
 const STABLE_AFTER_ELECTION_TIMEOUTS = 5;
 /** How long a member may take to answer a ping. */
 const PING_TIMEOUT_MS = 500;
+/** The health survey's timeout for a member from which Raft has recently heard nothing. */
 const INACTIVE_SURVEY_TIMEOUT_MS = 2 * PING_TIMEOUT_MS;
-/**
- * The health survey's timeout for a member that is active in Raft. It is longer than for an inactive member,
- * because the active member first pings the inactive members, and its machine may be slow.
- */
+/** The health survey's timeout for a member from which Raft has recently heard. Such a member gets more time, because it first pings the inactive members, and its machine may be slow. */
 const ACTIVE_SURVEY_TIMEOUT_MS = 5 * PING_TIMEOUT_MS;
 /**
  * Health surveys continue for this long after a healing request, because the sender will repeat the request.
  */
 const SURVEY_AFTER_REQUEST_MS = 3000;
+/** After a longer pause between two health surveys, the measured times of stability and unresponsiveness start again at zero. */
 const SURVEY_GAP_MS_MAX = 2000;
 /**
  * A cluster with a spare (a learner kept in reserve) gets a health survey at least this often. Only a
@@ -103,22 +106,24 @@ const ROUTINE_SURVEY_INTERVAL_MS = 10_000;
 const PENDING_REQUESTS_MAX = 64;
 
 /**
- * Replaces lost members by the healing rules while this member leads, and answers health surveys at all
- * times. The same surveys show when to transfer the leadership to a preferred leader. In a cluster without
- * spares, sites and leader priorities, the healer sends nothing while there is nothing to heal. All state
- * that must outlive a leader is in the replicated membership.
+ * Replaces lost members while this member leads, by the rules in `heal-rules.ts`. The leader learns the members' health from *health surveys*, in which it asks every member for a report. Every member answers such surveys. The surveys also show when to transfer the leadership to a member with a higher priority.
+ *
+ * In a cluster without spares, sites and leader priorities, the healer sends nothing while there is nothing to heal. All state that must outlive a leader is in the replicated membership.
  */
 export class Healer {
   readonly #health = new HealthTracker(SURVEY_GAP_MS_MAX);
-  readonly #logStalls: LogStalls;
+  readonly #logStallDetector: LogStalls;
   readonly #limits: HealLimits;
+  /** The sites and leader priorities of all members. */
   readonly #placements: Placements;
+  /** Decides when to transfer the leadership to a member with a higher priority. */
   readonly #preferredLeader: PreferredLeader;
   #membership: Membership;
   #subscription: Subscription | undefined;
   #pendingRequests: PendingHealRequest[] = [];
-  #lastRequestAt = -Infinity;
-  #surveyedAt = -Infinity;
+  #lastHealRequestAt = -Infinity;
+  #lastSurveyStartedAt = -Infinity;
+  /** The term in which this member leads. `undefined` while it doesn't lead. */
   #leaderTerm: Term | undefined;
   #isSurveying = false;
   #isProposing = false;
@@ -142,7 +147,7 @@ export class Healer {
       lostAfterMs,
       stableAfterMs: STABLE_AFTER_ELECTION_TIMEOUTS * electionTimeoutMs,
     };
-    this.#logStalls = new LogStalls(electionTimeoutMs);
+    this.#logStallDetector = new LogStalls(electionTimeoutMs);
     const { memberId, placement = { leaderPriority: DEFAULT_LEADER_PRIORITY } } = options;
     this.#placements = new Placements(memberId, placement);
     this.#preferredLeader = new PreferredLeader(placement.leaderPriority, this.#limits.stableAfterMs);
@@ -170,7 +175,7 @@ export class Healer {
     for (const { member, active, state } of this.#statusIfLeader()?.peers ?? []) {
       if (!active) absences[hexId(member)] = "unheard";
       else if (state === "snapshot") absences[hexId(member)] = "snapshot";
-      else if (this.#logStalls.isStalled(member)) absences[hexId(member)] = "stalled";
+      else if (this.#logStallDetector.isStalled(member)) absences[hexId(member)] = "stalled";
     }
     return absences;
   }
@@ -192,11 +197,11 @@ export class Healer {
   }
 
   open(): void {
-    const protocol = ["healing", decodeHealMessage] as const;
+    const protocolAndDecoder = ["healing", decodeHealMessage] as const;
     this.#subscription = serveBootstrapSubject(
       this.dependencies,
       this.options.memberId,
-      protocol,
+      protocolAndDecoder,
       this.#receive,
     );
   }
@@ -214,7 +219,7 @@ export class Healer {
 
   tick(): void {
     const { raft } = this.dependencies.view();
-    this.#logStalls.recordProgress(raft, this.dependencies.clock.now());
+    this.#logStallDetector.recordProgress(raft, this.dependencies.clock.now());
     this.#announcePlacement(raft);
     const status = this.#statusIfLeader();
     if (status === undefined || this.#isSurveying) return;
@@ -250,13 +255,13 @@ export class Healer {
     )
       return true;
     const hasSpare = members.some(({ standing }) => standing === "spare");
-    if (hasSpare && this.dependencies.clock.now() - this.#surveyedAt >= ROUTINE_SURVEY_INTERVAL_MS)
+    if (hasSpare && this.dependencies.clock.now() - this.#lastSurveyStartedAt >= ROUTINE_SURVEY_INTERVAL_MS)
       return true;
     const isVoterSuspected = peers.some(
       ({ member, active }) =>
         configuration.incoming.includes(member) &&
         (!active ||
-          this.#logStalls.isStalled(member) ||
+          this.#logStallDetector.isStalled(member) ||
           this.#health.healthOf(member).unresponsiveMs !== undefined),
     );
     // Unresponsiveness is measured only while health surveys run. So surveys begin as soon as a voter is
@@ -300,7 +305,7 @@ export class Healer {
   #hasRecentRequest(): boolean {
     return (
       this.#pendingRequests.length > 0 ||
-      this.dependencies.clock.now() - this.#lastRequestAt < SURVEY_AFTER_REQUEST_MS
+      this.dependencies.clock.now() - this.#lastHealRequestAt < SURVEY_AFTER_REQUEST_MS
     );
   }
 
@@ -317,32 +322,32 @@ export class Healer {
     if (this.#statusIfLeader() === undefined) return respond({ kind: "wait", why: "the leader has changed" });
     const verdict = immediateVerdict(message, this.#membership);
     if (verdict !== undefined) return respond(verdict);
-    this.#lastRequestAt = this.dependencies.clock.now();
+    this.#lastHealRequestAt = this.dependencies.clock.now();
     if (this.#pendingRequests.length < PENDING_REQUESTS_MAX)
       this.#pendingRequests.push({ request: message, respond });
   };
 
   async #buildReport(membersToPing: readonly MemberId[]): Promise<SurveyReport> {
     const { view, isServing, isStoppedAtFailedEntry } = this.dependencies;
-    const pings = await Promise.all(
+    const pingResponses = await Promise.all(
       membersToPing.map((member) => this.#requestReport(member, [], PING_TIMEOUT_MS)),
     );
-    const respondingMembers = membersToPing.filter((_, index) => pings[index] !== undefined);
+    const respondingMembers = membersToPing.filter((_, index) => pingResponses[index] !== undefined);
     const { memberId, clusterIdentity, incarnation, peerUrls, initialMembers } = this.options;
-    const isStuck = isStoppedAtFailedEntry() || this.#logStalls.isStalled(memberId);
-    const applied = view().position.index;
-    const hasRun = hasRunByMember(this.#membership);
+    const isApplyOrLogStuck = isStoppedAtFailedEntry() || this.#logStallDetector.isStalled(memberId);
+    const appliedIndex = view().position.index;
+    const hasStartedByMember = hasRunByMember(this.#membership);
     return {
       kind: "report",
       history: clusterIdentity,
       incarnation,
-      applied,
+      applied: appliedIndex,
       isServing: isServing(),
-      isStuck,
+      isStuck: isApplyOrLogStuck,
       peerUrls,
       leaderPriority: this.#placements.own.leaderPriority,
       answering: respondingMembers,
-      hasRun,
+      hasRun: hasStartedByMember,
       founders: initialMembers,
     };
   }
@@ -368,7 +373,7 @@ export class Healer {
     const members = membership.members.map(({ id }) => id);
     const inactiveMembers = peers.filter(({ active }) => !active).map(({ member }) => member);
     const beganAt = clock.now();
-    this.#surveyedAt = beganAt;
+    this.#lastSurveyStartedAt = beganAt;
     this.#isSurveying = true;
     const reports = await Promise.all(
       members.map((id) =>
@@ -398,13 +403,10 @@ export class Healer {
     const isSelf = member === this.options.memberId;
     const needsNoSnapshot = peers.some((peer) => peer.member === member && peer.state !== "snapshot");
     const isConsistent = !this.#hasCorruptAlarm(member) && (isSelf || (needsNoSnapshot && agrees(member)));
-    return { member, report, isActive, isStalled: this.#logStalls.isStalled(member), isConsistent };
+    return { member, report, isActive, isStalled: this.#logStallDetector.isStalled(member), isConsistent };
   }
 
-  /**
-   * Whether a CORRUPT alarm names the member. The alarm names member 0 if the members' hashes differ and no
-   * majority agrees.
-   */
+  /** Whether a CORRUPT alarm is active for this member id. An alarm for id 0 means that the members' hashes differ and no majority agrees. */
   #hasCorruptAlarm(member: bigint): boolean {
     const { alarms } = this.dependencies.view().condition;
     return alarms.some(({ type, memberId }) => type === "corrupt" && memberId === member);
@@ -416,7 +418,7 @@ export class Healer {
    */
   #applyHealingRules(): void {
     const { view, lacks } = this.dependencies;
-    const input: HealInput = {
+    const healInput: HealInput = {
       membership: this.#membership,
       copy: {
         lineage: { ...this.options.clusterIdentity, ancestors: [] },
@@ -429,11 +431,11 @@ export class Healer {
       now: this.dependencies.wallClock(),
       limits: this.#limits,
     };
-    const unpromptedOutcome = nextHealStep(input);
-    let step = unpromptedOutcome?.kind === "step" ? unpromptedOutcome : undefined;
-    let waitReason = unpromptedOutcome?.kind === "wait" ? unpromptedOutcome.why : undefined;
+    const stepOrWaitWithoutRequest = nextHealStep(healInput);
+    let step = stepOrWaitWithoutRequest?.kind === "step" ? stepOrWaitWithoutRequest : undefined;
+    let waitReason = stepOrWaitWithoutRequest?.kind === "wait" ? stepOrWaitWithoutRequest.why : undefined;
     this.#pendingRequests = this.#pendingRequests.filter(({ request, respond }) => {
-      const outcome = evaluateHealRequest(request, input);
+      const outcome = evaluateHealRequest(request, healInput);
       if (outcome.kind === "step") step ??= outcome;
       else respond(outcome);
       if (outcome.kind === "wait") waitReason ??= outcome.why;

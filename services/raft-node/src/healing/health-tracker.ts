@@ -11,7 +11,7 @@ export interface MemberObservation {
   readonly isActive: boolean;
   /** True if the member answers Raft's heartbeats, but stores no new entries. */
   readonly isStalled?: boolean | undefined;
-  /** True if the member needs no snapshot, has the leader's hash, and no alarm names it. */
+  /** True if the member needs no snapshot, has the same effect hash as the leader, and has no CORRUPT alarm. */
   readonly isConsistent: boolean;
 }
 
@@ -27,15 +27,13 @@ interface HealthHistory {
   readonly health: MemberHealth;
   readonly unresponsiveSince: number | undefined;
   readonly stableSince: number | undefined;
+  /** The number of the member's process start in its last report. A change means that the member has restarted. */
   readonly incarnation: number | undefined;
 }
 
 const UNKNOWN_HEALTH: MemberHealth = { isHealthy: false, unresponsiveMs: undefined, stableMs: 0 };
 
-/**
- * Derives the health of each member from an unbroken run of surveys. Time without surveys counts neither as
- * stable nor as unresponsive.
- */
+/** Derives the health of each member from consecutive health surveys, in which the leader asks all members for a report. Time without surveys counts neither as stable nor as unresponsive. */
 export class HealthTracker {
   #histories = new Map<MemberId, HealthHistory>();
   #lastSurvey: SurveyResult | undefined;
@@ -65,8 +63,7 @@ export class HealthTracker {
       const cannotParticipate = report !== undefined && (!isActive || isStalled === true || report.isStuck);
       const isUnresponsive = isUnreachable || cannotParticipate;
       const isHealthy = report?.isServing === true && !isUnresponsive && isConsistent;
-      // Under load no follower is ever fully caught up. A member keeps up if it has reached the leader's
-      // applied index of the previous survey.
+      // Under load no follower is ever fully caught up. So a member counts as keeping up if it has applied everything that the leader had applied at the previous survey.
       const keepsUp = isHealthy && report.applied >= (previousSurvey ?? survey).applied;
       const isSameIncarnation = previousHistory?.incarnation === report?.incarnation;
       const unresponsiveSince = isUnresponsive ? (previousHistory?.unresponsiveSince ?? endedAt) : undefined;
@@ -99,8 +96,9 @@ export class HealthTracker {
  * so Raft considers it active.
  */
 export class LogStalls {
+  /** For each member whose log is behind: the last index that it has stored (`synced`), and since when that index is unchanged. */
   #laggingLogs = new Map<MemberId, { readonly synced: number; readonly since: number }>();
-  #now = 0;
+  #lastRecordedAt = 0;
 
   /** @param stallMs A lagging log counts as stalled if it hasn't grown for this long. */
   constructor(private readonly stallMs: number) {}
@@ -127,10 +125,10 @@ export class LogStalls {
         ];
       }),
     );
-    this.#now = now;
+    this.#lastRecordedAt = now;
   }
 
   isStalled(member: MemberId): boolean {
-    return this.#now - (this.#laggingLogs.get(member)?.since ?? Infinity) >= this.stallMs;
+    return this.#lastRecordedAt - (this.#laggingLogs.get(member)?.since ?? Infinity) >= this.stallMs;
   }
 }

@@ -25,7 +25,7 @@ export interface PeerAccess {
   readonly clusterIdentity?: ClusterIdentity | undefined;
 }
 
-/** How long to collect the members' leader notices, in milliseconds. */
+/** How long to collect leader notices (the messages in which each member says who leads), in milliseconds. */
 const COLLECT_NOTICES_MS = 300;
 /**
  * How long to wait for the first leader notice. A member sends its notice at once. Gateways listen on the
@@ -33,8 +33,8 @@ const COLLECT_NOTICES_MS = 300;
  */
 const FIRST_NOTICE_TIMEOUT_MS = 300;
 const RESPONSE_TIMEOUT_MS = 5000;
-const RETRY_MS = 200;
-const LOG_REPEAT_MS = 30_000;
+const RETRY_PAUSE_MS = 200;
+const SAME_WARNING_INTERVAL_MS = 30_000;
 
 /**
  * Repeats a healing request until the leader grants or refuses it, and logs the reasons for waiting. The
@@ -51,27 +51,27 @@ export async function awaitVerdict(
   for (;;) {
     const verdict = await queryLeader(request, dependencies);
     if (verdict.kind !== "wait" || clock.now() >= deadline) return verdict;
-    if (verdict.why !== lastLogged.why || clock.now() - lastLogged.at >= LOG_REPEAT_MS) {
+    if (verdict.why !== lastLogged.why || clock.now() - lastLogged.at >= SAME_WARNING_INTERVAL_MS) {
       lastLogged = { why: verdict.why, at: clock.now() };
       logger.warn(`healing waits: ${verdict.why}`);
     }
-    await pause(RETRY_MS, clock);
+    await pause(RETRY_PAUSE_MS, clock);
   }
 }
 
 /** Finds the leader and sends it the request once. If no leader responds, the verdict is "wait". */
-export async function queryLeader(request: HealRequest, access: PeerAccess): Promise<AdmissionVerdict> {
-  const leader = findLeader(await collectNotices(access), access.clusterIdentity);
+export async function queryLeader(request: HealRequest, peerAccess: PeerAccess): Promise<AdmissionVerdict> {
+  const leader = findLeader(await collectNotices(peerAccess), peerAccess.clusterIdentity);
   if (leader.kind !== "leader") return { kind: "wait", why: noLeaderText(leader) };
-  return queryKnownLeader(leader.notice, request, access);
+  return queryKnownLeader(leader.notice, request, peerAccess);
 }
 
 export async function queryKnownLeader(
   leader: PeerLeaderNotice,
   request: HealRequest,
-  access: PeerAccess,
+  peerAccess: PeerAccess,
 ): Promise<AdmissionVerdict> {
-  const response = await sendHealMessage(leader.sender, request, RESPONSE_TIMEOUT_MS, access);
+  const response = await sendHealMessage(leader.sender, request, RESPONSE_TIMEOUT_MS, peerAccess);
   if (response !== undefined && (response.kind === "granted" || "why" in response)) return response;
   return { kind: "wait", why: `the leader ${leader.name} does not answer. Its build may be too old to heal` };
 }
@@ -79,7 +79,7 @@ export async function queryKnownLeader(
 /** Asks the other members whether this raft-node has ever started before. */
 export async function queryRunHistory(
   { self, peerIds, clusterIdentity }: Extract<HostQuery, { about: "runHistory" }>,
-  access: PeerAccess,
+  peerAccess: PeerAccess,
 ): Promise<QueryResponses["runHistory"]> {
   const responses = await Promise.all(
     peerIds.map((member) =>
@@ -87,7 +87,7 @@ export async function queryRunHistory(
         member,
         { kind: "survey", history: clusterIdentity, about: [] },
         RESPONSE_TIMEOUT_MS,
-        access,
+        peerAccess,
       ),
     ),
   );
@@ -102,13 +102,13 @@ export async function queryRunHistory(
  * that says so is enough, because a lagging member may not know of that start yet.
  */
 export function runHistoryFromReports(
-  self: bigint,
+  ownMemberId: bigint,
   reports: readonly Pick<SurveyReport, "hasRun" | "founders">[],
 ): QueryResponses["runHistory"] {
-  const hasRunByReport = reports.map(({ hasRun }) => hasRun[hexId(self)]);
-  if (hasRunByReport.includes(true)) return "has-run";
-  if (reports.some(({ founders: initialMembers }) => initialMembers?.includes(self))) return "has-founded";
-  return hasRunByReport.includes(false) ? "never-ran" : "unknown";
+  const hasRunAnswers = reports.map(({ hasRun }) => hasRun[hexId(ownMemberId)]);
+  if (hasRunAnswers.includes(true)) return "has-run";
+  if (reports.some(({ founders: initialMembers }) => initialMembers?.includes(ownMemberId))) return "has-founded";
+  return hasRunAnswers.includes(false) ? "never-ran" : "unknown";
 }
 
 /**
@@ -120,15 +120,12 @@ export function sendHealMessage(
   member: bigint,
   message: HealMessage,
   timeoutMs: number,
-  access: Omit<PeerAccess, "clock">,
+  peerAccess: Omit<PeerAccess, "clock">,
 ): Promise<HealMessage | undefined> {
-  return requestOnBootstrapSubject(access, member, message, decodeHealMessage, timeoutMs);
+  return requestOnBootstrapSubject(peerAccess, member, message, decodeHealMessage, timeoutMs);
 }
 
-/**
- * Returns the leader notices of all members on the connected brokers. It doesn't stop at the first notice,
- * because the quickest member may have lost contact with its leader.
- */
+/** Returns the leader notices (the messages in which a member says who leads) of all members on the connected brokers. It doesn't stop at the first notice, because the quickest member may have lost contact with its leader. */
 export async function collectNotices({
   transport,
   subjects,
@@ -139,7 +136,7 @@ export async function collectNotices({
     const notice = payload.length === 0 ? undefined : tryDecode(decodeLeaderNotice, payload);
     if (notice === undefined) return;
     const { sender, term, leader, lineage, member, vacated, rival, sideReport, isUnused } = notice;
-    // Two clusters can have a member with the same id.
+    // The key includes the cluster's identity, because two clusters can have a member with the same id.
     const key = [sender, lineage?.clusterId, lineage?.mark].join();
     const { name = hexId(sender), peerUrls } = member ?? {};
     notices.set(key, { sender, term, leader, lineage, name, peerUrls, vacated, rival, sideReport, isUnused });
@@ -152,9 +149,7 @@ export async function collectNotices({
     });
   });
   if (notices.size === 0) return [];
-  // A leader notice can make a member quarantine its data, so the notice must come from a trusted sender.
-  // Only members may publish to a member's inbox, whereas all services may publish on the common leader
-  // subject.
+  // Ask for the notices on a private inbox. A leader notice can make a member quarantine its data, so the notice must come from a trusted sender. Only members may publish to a member's inbox, whereas all services may publish on the common leader subject.
   const inbox = transport.openInbox(onNotice);
   transport.publish(subjects.leader, EMPTY_BYTES, { reply: inbox.subject });
   await pause(COLLECT_NOTICES_MS, clock);

@@ -2,7 +2,7 @@ import type { MemberId } from "@quorate/raft";
 import { queryLeader, type PeerAccess } from "./query-leader";
 
 /** How long a member receives nothing from a leader before it asks whether it was removed. */
-const LEADERLESS_MS = 10_000;
+const LEADER_SILENCE_BEFORE_CHECK_MS = 10_000;
 
 /**
  * Detects that healing has removed this member while it was down or cut off. Raft alone doesn't reveal the
@@ -10,7 +10,7 @@ const LEADERLESS_MS = 10_000;
  */
 export class RemovalCheck {
   #lastContactAt: number;
-  #receivedBytes = 0;
+  #bytesFromLeaderAtLastTick = 0;
   #isClosed = false;
 
   constructor(
@@ -18,6 +18,7 @@ export class RemovalCheck {
     private readonly dependencies: PeerAccess & {
       readonly leader: () => MemberId | undefined;
       readonly receivedBytesOf: (member: MemberId) => number;
+      /** Called when the leader confirms that this member was removed, so that the process may exit. */
       readonly retire: (why: string) => void;
     },
   ) {
@@ -29,9 +30,9 @@ export class RemovalCheck {
     const leader = this.dependencies.leader();
     const receivedBytes =
       leader === undefined || leader === this.options.memberId ? undefined : receivedBytesOf(leader);
-    if (leader !== undefined && receivedBytes !== this.#receivedBytes) this.#lastContactAt = clock.now();
-    this.#receivedBytes = receivedBytes ?? 0;
-    if (clock.now() - this.#lastContactAt < LEADERLESS_MS) return;
+    if (leader !== undefined && receivedBytes !== this.#bytesFromLeaderAtLastTick) this.#lastContactAt = clock.now();
+    this.#bytesFromLeaderAtLastTick = receivedBytes ?? 0;
+    if (clock.now() - this.#lastContactAt < LEADER_SILENCE_BEFORE_CHECK_MS) return;
     this.#lastContactAt = clock.now();
     void this.#queryLeader();
   }

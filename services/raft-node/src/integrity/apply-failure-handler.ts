@@ -13,15 +13,13 @@ import type { ResponseFailedReport, ApplyFailureReport } from "../messages/appli
  */
 const RETRY_MS = 1000;
 
-/**
- * Handles an entry that the applier can't apply. This member gets its failure report into the Raft log. It
- * also looks for a member that has applied the entry, in order to fetch a snapshot from that member. The
- * leader appends the failure reports of all members to the log.
- */
+/** Handles a log entry that this member's applier can't apply. The member sends a failure report to the leader, which appends the reports of all members to the Raft log. The member also looks for a peer that has applied the entry, in order to fetch a snapshot from that peer. */
 export class ApplyFailureHandler {
-  #heldEntry: { readonly index: number; readonly report: ApplyReport | undefined } | undefined;
+  /** The entry that this member can't apply, and the failure report that still has to be appended to the log. */
+  #blockingEntry: { readonly index: number; readonly report: ApplyReport | undefined } | undefined;
+  /** The number of requests that were skipped because no member could apply them. */
   #voidedRequestCount = 0;
-  /** The time of this leader's last attempt at each failure report or leadership transfer. */
+  /** When this leader last tried each action. An action is the proposal of a failure report, or a leadership transfer to a certain member. */
   readonly #lastAttemptAt = new Map<string, number>();
   /**
    * The voters that have applied the failing entry, in the order in which this leader will try to transfer
@@ -43,9 +41,10 @@ export class ApplyFailureHandler {
 
   /** The index of the entry at which this member is stopped because it can't apply it, or 0. */
   get heldIndex(): number {
-    return this.#heldEntry?.index ?? 0;
+    return this.#blockingEntry?.index ?? 0;
   }
 
+  /** The number of requests that were skipped because no member could apply them. */
   get voidedRequests(): number {
     return this.#voidedRequestCount;
   }
@@ -64,14 +63,10 @@ export class ApplyFailureHandler {
     return [...activeAlarms, { type: "corrupt", memberId }];
   }
 
-  /**
-   * What this member adds to each heartbeat response while it is stopped at a failing entry: its failure
-   * report for the log, and a request for the leader's hash at that entry. The reply shows whether the leader
-   * has applied the entry.
-   */
+  /** The fields that this member adds to each heartbeat response while it is blocked at an entry that it can't apply. They hold its failure report for the log, and a request for the leader's effect hash at that entry. The leader's reply shows whether the leader has applied the entry. */
   get integrityReport(): IntegrityMessage {
-    if (this.#heldEntry === undefined) return {};
-    const { index, report } = this.#heldEntry;
+    if (this.#blockingEntry === undefined) return {};
+    const { index, report } = this.#blockingEntry;
     return { effectsWanted: index, ...(report === undefined ? {} : { applyReport: report }) };
   }
 
@@ -79,10 +74,10 @@ export class ApplyFailureHandler {
     const { logger } = this.dependencies;
     switch (report.kind) {
       case "apply-held":
-        this.#heldEntry = report;
+        this.#blockingEntry = report;
         return this.tick();
       case "apply-resumed":
-        this.#heldEntry = undefined;
+        this.#blockingEntry = undefined;
         return;
       case "apply-retried":
         return logger.error("applying an entry failed, and worked after all cached state was read again", {
@@ -107,19 +102,19 @@ export class ApplyFailureHandler {
   }
 
   stateReplaced(): void {
-    this.#heldEntry = undefined;
+    this.#blockingEntry = undefined;
   }
 
   receiveReport(from: MemberId, { applyReport, effects }: IntegrityMessage): void {
     if (applyReport !== undefined && this.#isLeader) this.#proposeReport(applyReport);
-    if (effects !== undefined && this.#heldEntry !== undefined && effects.index >= this.#heldEntry.index)
+    if (effects !== undefined && this.#blockingEntry !== undefined && effects.index >= this.#blockingEntry.index)
       this.#onEntryAppliedElsewhere(from);
   }
 
   tick(): void {
-    if (!this.#isLeader || this.#heldEntry === undefined) this.#transferTargets.clear();
+    if (!this.#isLeader || this.#blockingEntry === undefined) this.#transferTargets.clear();
     if (!this.#isLeader) this.#lastAttemptAt.clear();
-    else if (this.#heldEntry?.report !== undefined) this.#proposeReport(this.#heldEntry.report);
+    else if (this.#blockingEntry?.report !== undefined) this.#proposeReport(this.#blockingEntry.report);
   }
 
   get #isLeader(): boolean {
@@ -135,7 +130,7 @@ export class ApplyFailureHandler {
     const { leader, configuration } = view().raft;
     // Until its own failure report is in the log, this member doesn't know whether the members have already
     // decided to skip the entry's requests.
-    if (this.#heldEntry?.report?.memberId === this.options.memberId) return;
+    if (this.#blockingEntry?.report?.memberId === this.options.memberId) return;
     if (!this.#isLeader) {
       if (member === leader) raft.tell({ kind: "snapshot-wanted" });
       return;
@@ -145,11 +140,7 @@ export class ApplyFailureHandler {
     this.#transferToNextTarget();
   }
 
-  /**
-   * Tries to transfer the leadership to the next voter that has applied the failing entry. The voters are
-   * tried round-robin, because an entry that this leader can't apply yet may have removed some of them, and a
-   * removed voter doesn't campaign.
-   */
+  /** Tries to transfer the leadership to the next voter that has applied the failing entry. The voters are tried round-robin, because a transfer can fail: an entry that this leader hasn't applied yet may have removed the target, and a removed voter doesn't campaign. */
   #transferToNextTarget(): void {
     const { raft, logger } = this.dependencies;
     const [target] = this.#transferTargets;

@@ -14,13 +14,14 @@ export interface CorruptionMonitorOptions {
   readonly memberId: MemberId;
   /** The number of this process start, which increases with each start of the member. */
   readonly incarnation: number;
-  /** "manual": CORRUPT stays until an operator disarms it, even if the member is healthy again. */
+  /** How a CORRUPT alarm ends. With "manual", the alarm stays until an operator disarms it, even if the member is healthy again. */
   readonly alarmClearing: AlarmClearing;
 }
 
 export interface CorruptionMonitorDependencies {
   readonly raft: ActorRef<RaftMessage>;
   readonly peers: { sendIntegrityReport(to: MemberId, report: IntegrityMessage): void };
+  /** Returns this member's current Raft status and applied state. */
   readonly view: () => NodeView;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -37,21 +38,18 @@ export interface CorruptionMonitorDependencies {
  */
 const HASH_DISPUTE_TIMEOUT_MS = 3000;
 /** The member id in a CORRUPT alarm when the hashes differ and no majority agrees. */
-const NO_MEMBER = 0n;
+const HASH_DISPUTE_MEMBER_ID = 0n;
 
-/**
- * Tracks which members are corrupt. A leader learns it by comparing effect hashes. Corrupt members also
- * report it themselves before they exit. The leader notifies corrupt members that don't know it yet, and
- * keeps the CORRUPT alarms in the log up to date.
- */
+/** Tracks which members are corrupt. The leader finds them by comparing effect hashes. A member that detects its own corruption also reports it before it exits. The leader notifies corrupt members that don't know of their corruption yet, and keeps the CORRUPT alarms in the log up to date. */
 export class CorruptionMonitor {
   readonly #effectHistory = new EffectHistory();
   readonly #comparison: EffectComparison;
   readonly #corruptMembers = new Map<MemberId, Corruption>();
-  /** The newest incarnation of each member from which a message has arrived. */
+  /** The newest known incarnation (the number of the process start) of each member, taken from its messages. */
   readonly #incarnations = new Map<MemberId, number>();
   /** The members whose hash has matched this member's hash since this member became leader. */
   readonly #consistentMembers = new Set<MemberId>();
+  /** The term in which this member leads. `undefined` while it doesn't lead. */
   #leaderTerm: Term | undefined;
   /**
    * The state of a hash mismatch between members:
@@ -64,7 +62,7 @@ export class CorruptionMonitor {
   #removedMembers: readonly MemberId[] = [];
   /** The members that had a CORRUPT alarm at the last tick. */
   #membersWithAlarm: readonly bigint[] = [];
-  /** A proposal about alarms has no response yet. */
+  /** True while a proposal to raise or clear alarms waits for its response. */
   #isProposing = false;
 
   constructor(
@@ -74,10 +72,7 @@ export class CorruptionMonitor {
     this.#comparison = new EffectComparison(options, { history: this.#effectHistory });
   }
 
-  /**
-   * The applied index and its effect hash, which are sent with heartbeat responses. `undefined` while the
-   * state is incomplete.
-   */
+  /** The applied index and its effect hash, which are sent with heartbeat responses. `undefined` while the state is incomplete and must be replaced by a snapshot. */
   get digest(): EffectDigest | undefined {
     return this.dependencies.view().raft.isStateIntact ? this.#effectHistory.newest : undefined;
   }
@@ -93,7 +88,7 @@ export class CorruptionMonitor {
     for (const [member, digest] of this.#comparison.takeComparable()) this.#compare(member, digest);
   }
 
-  /** Called after the state was opened or replaced. */
+  /** Restarts the history of effect hashes, after the state database was opened or replaced by a snapshot. */
   opened({ index, effectHash }: AppliedPosition): void {
     this.#effectHistory.restart({ index, hash: effectHash });
   }
@@ -109,7 +104,11 @@ export class CorruptionMonitor {
     }
   }
 
-  /** @param removed Removed members. They never come back under these ids. */
+  /**
+   * Forgets the corruption of removed members.
+   *
+   * @param removed The ids of all removed members. These ids are never used again.
+   */
   membershipApplied(removed: readonly MemberId[]): void {
     this.#removedMembers = removed;
     for (const member of removed) this.#corruptMembers.delete(member);
@@ -187,8 +186,7 @@ export class CorruptionMonitor {
 
   #compare(from: MemberId, digest: EffectDigest): void {
     if (this.#leaderTerm === undefined) return;
-    // A different hash doesn't mean corruption if the member's log doesn't match the leader's log at that
-    // index. The member may hold writes that this leader lacks, which Raft detects.
+    // A different hash doesn't mean corruption while the member's match index is below the index of the hash. The member may have applied writes that this leader lacks. Raft detects that case itself.
     if (
       this.#effectHistory.at(digest.index)?.hash !== digest.hash &&
       this.#isMatchIndexBelow(from, digest.index)
@@ -269,10 +267,10 @@ export class CorruptionMonitor {
     if (this.#isProposing) return;
     const members = membersOf(raft.configuration);
     const alarmedIds = this.#corruptAlarmMemberIds();
-    const neededAlarms: bigint[] = [...this.#corruptMembers.keys()].filter((id) => members.includes(id));
-    if (this.#mismatchState === "stopped") neededAlarms.push(NO_MEMBER);
+    const memberIdsNeedingAlarm: bigint[] = [...this.#corruptMembers.keys()].filter((id) => members.includes(id));
+    if (this.#mismatchState === "stopped") memberIdsNeedingAlarm.push(HASH_DISPUTE_MEMBER_ID);
     const requests = [
-      ...neededAlarms.filter((id) => !alarmedIds.includes(id)).map((id) => alarmRequest("activate", id)),
+      ...memberIdsNeedingAlarm.filter((id) => !alarmedIds.includes(id)).map((id) => alarmRequest("activate", id)),
       ...alarmedIds
         .filter((id) => this.#isAlarmObsolete(id, raft))
         .map((id) => alarmRequest("deactivate", id)),
@@ -288,7 +286,7 @@ export class CorruptionMonitor {
    */
   #isAlarmObsolete(id: bigint, { configuration }: RaftStatus): boolean {
     if (this.options.alarmClearing === "manual") return false;
-    if (id === NO_MEMBER) return this.#mismatchState === "settled";
+    if (id === HASH_DISPUTE_MEMBER_ID) return this.#mismatchState === "settled";
     if (this.#removedMembers.includes(id as MemberId)) return true;
     if (id !== this.options.memberId) return this.#consistentMembers.has(id as MemberId);
     const agreeingVoterCount =
@@ -298,11 +296,11 @@ export class CorruptionMonitor {
 
   #propose(term: Term, requests: readonly AlarmRequest[]): void {
     this.#isProposing = true;
-    const respond = (): void => {
+    const onResponse = (): void => {
       this.#isProposing = false;
     };
     const commands = requests.map((alarm) => ({ kind: "alarm", bytes: encodeAlarmRequest(alarm) }) as const);
-    this.dependencies.raft.tell(ownProposal(term, commands, respond));
+    this.dependencies.raft.tell(ownProposal(term, commands, onResponse));
   }
 }
 

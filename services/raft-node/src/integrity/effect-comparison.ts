@@ -9,6 +9,7 @@ import { judgeHashes, type HashVerdict } from "./hash-verdict";
 interface HashDispute {
   readonly index: number;
   readonly hashes: Map<MemberId, number>;
+  /** When the mismatch was first seen. */
   readonly since: number;
 }
 
@@ -21,7 +22,7 @@ interface HashDispute {
 export class EffectComparison {
   readonly #ownMemberId: MemberId;
   /** The last hash reported by each member whose applied index is ahead of this member's. */
-  readonly #digestsAhead = new Map<MemberId, EffectDigest>();
+  readonly #hashesAheadOfOwnIndex = new Map<MemberId, EffectDigest>();
   #dispute: HashDispute | undefined;
 
   constructor(
@@ -50,7 +51,7 @@ export class EffectComparison {
     const { history } = this.dependencies;
     const ownDigest = history.at(digest.index);
     if (ownDigest === undefined) {
-      if (digest.index > history.lastIndex) this.#digestsAhead.set(from, digest);
+      if (digest.index > history.lastIndex) this.#hashesAheadOfOwnIndex.set(from, digest);
       return undefined;
     }
     const agrees = ownDigest.hash === digest.hash;
@@ -65,16 +66,13 @@ export class EffectComparison {
     return agrees;
   }
 
-  /**
-   * Removes and returns the reported hashes that were ahead of this member, and whose index this member has
-   * now applied. The caller must pass them to `compare` again.
-   */
+  /** Removes and returns the reported hashes that can be compared now. Each was reported for an index that this member had not applied at the time, but has applied since. The caller must pass them to `compare` again. */
   takeComparable(): readonly (readonly [MemberId, EffectDigest])[] {
-    if (this.#digestsAhead.size === 0) return [];
-    const comparableDigests = [...this.#digestsAhead].filter(
+    if (this.#hashesAheadOfOwnIndex.size === 0) return [];
+    const comparableDigests = [...this.#hashesAheadOfOwnIndex].filter(
       ([, { index }]) => index <= this.dependencies.history.lastIndex,
     );
-    for (const [member] of comparableDigests) this.#digestsAhead.delete(member);
+    for (const [member] of comparableDigests) this.#hashesAheadOfOwnIndex.delete(member);
     return comparableDigests;
   }
 
@@ -98,14 +96,11 @@ export class EffectComparison {
   /** Called when a leadership ends or begins. */
   reset(): void {
     this.#dispute = undefined;
-    this.#digestsAhead.clear();
+    this.#hashesAheadOfOwnIndex.clear();
   }
 }
 
-/**
- * How many of the newest effect hashes are kept; a power of two. The applied indexes of members that answer
- * heartbeats differ by far less than this.
- */
+/** How many of the newest effect hashes are kept; a power of two. That is enough to check any responsive member, because the applied indexes of such members differ by far less. */
 const HASHES_KEPT = 16_384;
 
 /** The effect hashes of the newest applied entries, to compare with those of other members. */

@@ -19,7 +19,7 @@ export interface HashCheckOptions {
   readonly everyMs: number | undefined;
 }
 
-/** How long a member may take for a hash in the background. Gigabytes take minutes. */
+/** How long a member may take to compute its hash in the periodic check. Hashing gigabytes takes minutes. */
 const HASH_TIMEOUT_MS = 15 * 60_000;
 /**
  * The hash timeout of the check at startup. A starting member must not let its clients wait for members that
@@ -42,7 +42,7 @@ export class HashCheck {
    * The revision and compact revision of the store at the previous tick. Members that keep up have applied
    * that revision by now.
    */
-  #lastPosition: HashRange | undefined;
+  #rangeAtLastTick: HashRange | undefined;
 
   constructor(
     private readonly options: HashCheckOptions,
@@ -52,7 +52,7 @@ export class HashCheck {
       readonly clock: Clock;
       readonly logger: Logger;
       readonly view: () => NodeView;
-      /** Called unless all known hashes are equal. */
+      /** Called when a comparison finds different hashes. */
       readonly onMismatch: (verdict: HashVerdict, why: string) => void;
     },
   ) {
@@ -67,14 +67,14 @@ export class HashCheck {
   tick(): void {
     const { clock, view } = this.dependencies;
     const { raft, position } = view();
-    const range = this.#lastPosition;
-    this.#lastPosition = position;
-    if (raft.role !== "leader" || !raft.established || range === undefined) return;
+    const hashRange = this.#rangeAtLastTick;
+    this.#rangeAtLastTick = position;
+    if (raft.role !== "leader" || !raft.established || hashRange === undefined) return;
     const canCompare =
-      range.compactRevision === position.compactRevision && raft.configuration.incoming.length > 1;
+      hashRange.compactRevision === position.compactRevision && raft.configuration.incoming.length > 1;
     if (this.#isRunning || !canCompare || clock.now() < this.#nextCheckAt) return;
     this.#nextCheckAt = clock.now() + (this.options.everyMs ?? Infinity);
-    this.#startCheck(range);
+    this.#startCheck(hashRange);
   }
 
   /**
@@ -138,12 +138,12 @@ export class HashCheck {
     timeoutMs: number,
     done: (comparison: Comparison) => void,
   ): void {
-    let isCompared = false;
+    let hasComparedTwoHashes = false;
     const compareHashes = (kind: HashKind, onCompared: (comparison: Comparison) => void): void => {
       requestHashes(members, kind, range, this.dependencies, timeoutMs, (hashes) => {
         const verdict = judgeHashes(this.dependencies.view().raft.configuration.incoming, hashes);
-        isCompared ||= hashes.size > 1;
-        onCompared({ verdict, unchecked: members.filter((member) => !hashes.has(member)), isCompared });
+        hasComparedTwoHashes ||= hashes.size > 1;
+        onCompared({ verdict, unchecked: members.filter((member) => !hashes.has(member)), isCompared: hasComparedTwoHashes });
       });
     };
     compareHashes("hash-state", (stateComparison) => {
@@ -155,6 +155,7 @@ export class HashCheck {
 
 interface Comparison {
   readonly verdict: HashVerdict;
+  /** The members that have returned no comparable hash. */
   readonly unchecked: readonly MemberId[];
   /** False if fewer than two members gave a hash. The verdict is "equal" then, but proves nothing. */
   readonly isCompared: boolean;
@@ -164,7 +165,7 @@ function describeMismatch({ revision }: HashRange): string {
   return `key-values differ at revision ${revision}: their hashes are not equal`;
 }
 
-/** The range that a hash covers. Hashes of different ranges can't be compared. */
+/** The range of revisions that a hash of key-values covers. Hashes of different ranges can't be compared. */
 export interface HashRange {
   readonly revision: Revision;
   /** The beginning of the history that "hash-kv" covers. */
@@ -175,10 +176,9 @@ export interface HashRange {
 export type HashKind = "hash-kv" | "hash-state";
 
 /**
- * Requests the hash of one range from members, each on its maintenance subject.
+ * Requests the hash of one range of revisions from members, each on its maintenance subject.
  *
- * @param done Called once, with the hashes of exactly this range. A member without one is unchecked: it is
- *   unreachable, hasn't applied the revision yet, or has compacted further.
+ * @param done Called once, with the hashes that cover exactly `range`. A member's hash is missing if the member is unreachable, hasn't applied the revision yet, or has compacted further.
  */
 export function requestHashes(
   members: readonly MemberId[],

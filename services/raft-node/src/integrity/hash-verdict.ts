@@ -9,10 +9,7 @@ export type HashVerdict =
   /** Hashes differ, and no majority is known to have the same hash. */
   | { readonly kind: "undecided" };
 
-/**
- * Finds the members whose hash is wrong. Only voters count for the majority. A member without a known hash
- * counts for no side: it is unchecked, not equal.
- */
+/** Finds the members whose hash differs from the majority's hash. Only voters count for the majority. A member whose hash is unknown counts neither as agreeing nor as differing. */
 export function judgeHashes(voters: readonly MemberId[], hashes: ReadonlyMap<MemberId, number>): HashVerdict {
   if (new Set(hashes.values()).size <= 1) return { kind: "equal" };
   const voterCountByHash = new Map<number, number>();

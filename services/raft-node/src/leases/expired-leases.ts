@@ -10,6 +10,7 @@ const REMEMBERED_LEASES_MAX = 10_000;
  */
 export class ExpiredLeases {
   #leases: ExpiredLease[] = [];
+  /** The log index of the newest expiry that was dropped from the list. */
   #forgottenUpToIndex = 0;
 
   applied({ index }: AppliedPosition, changes: readonly LeaseChange[]): void {

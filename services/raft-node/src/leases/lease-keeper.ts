@@ -77,9 +77,7 @@ export interface LeaseKeeperOptions {
    * minute.
    */
   readonly checkpointEveryMs?: number | undefined;
-  /**
-   * The log index after which a recovery may have lost writes. See `lossIndexOf`. Default: no write was lost.
-   */
+  /** The log index after which a disaster recovery may have lost writes. Leases that were granted up to this index can't be renewed. See `lossIndexOf`. Default: no write was lost. */
   readonly lossIndex?: number | undefined;
 }
 
@@ -88,22 +86,24 @@ export interface LeaseKeeperDependencies {
   readonly applier: ActorRef<ApplierMessage>;
   readonly clock: Clock;
   readonly tracer: Tracer;
-  /** The position of the applied state when it was opened. */
+  /** How far the log was applied (index and revision) when the state was opened. */
   readonly position: AppliedPosition;
   /** Whether authentication is on in the applied state. */
   readonly isAuthEnabled: () => boolean;
+  /** Makes the gateways refuse new leases while there are too many. Default: no limit. */
   readonly limit?: LeaseLimit | undefined;
 }
 
 /** The maximum number of pending batches of lease queries. Further batches are refused as overloaded. */
 const PENDING_BATCHES_MAX = 10_000;
-/** The maximum number of leases that expire in one scan, as in etcd. */
+/** The maximum number of leases that expire in one periodic scan for overdue leases, as in etcd. */
 const EXPIRIES_PER_SCAN_MAX = 500;
 /**
  * The maximum number of leases that one log entry expires. Such an entry takes about ten milliseconds to
  * apply. Clients' writes can be applied between these entries.
  */
 const EXPIRIES_PER_ENTRY_MAX = 100;
+/** The maximum number of checkpoints (remaining TTLs, written to the log) in one periodic scan of the leases. */
 const CHECKPOINTS_PER_SCAN_MAX = 1000;
 
 /**
@@ -140,7 +140,7 @@ export class LeaseKeeper {
    */
   #confirmedBatches: LeaseQueryBatch[] = [];
   readonly #unappliedEntries = new UnappliedEntries();
-  #isBypassScheduled = false;
+  #isEarlyAnswerTimerSet = false;
   /**
    * The leases whose expiry has been proposed. Until the proposal is applied or refused, such a lease is not
    * renewed, and its expiry is not proposed again.
@@ -148,9 +148,11 @@ export class LeaseKeeper {
   readonly #expiringLeases = new Set<LeaseId>();
   /** Renewals that arrived after the lease's deadline. They are answered once the lease has been deleted. */
   readonly #lateRenewals = new Map<LeaseId, LeaseWaiter[]>();
+  /** The leases whose checkpoint (persisted remaining TTL) is being cleared, with the renewals that wait for that. */
   readonly #checkpointResets = new Map<LeaseId, CheckpointReset>();
-  readonly #keyQueryCallbacks = new Map<number, (keys: EncodedLeaseKeys) => void>();
-  #nextKeyQueryId = 1;
+  /** The callbacks that wait for the applier to list the keys of a lease, by query id. */
+  readonly #leaseKeysCallbacks = new Map<number, (keys: EncodedLeaseKeys) => void>();
+  #nextLeaseKeysQueryId = 1;
 
   constructor(
     private readonly options: LeaseKeeperOptions,
@@ -182,8 +184,8 @@ export class LeaseKeeper {
       case "lease-list":
         return this.#promote(message.term, message.leases);
       case "lease-keys": {
-        const onKeys = this.#keyQueryCallbacks.get(message.id);
-        this.#keyQueryCallbacks.delete(message.id);
+        const onKeys = this.#leaseKeysCallbacks.get(message.id);
+        this.#leaseKeysCallbacks.delete(message.id);
         return onKeys?.(message.keys);
       }
       default:
@@ -197,8 +199,7 @@ export class LeaseKeeper {
     if (leaderTerm !== this.#leaderTerm) this.#demote();
     this.#leaderTerm = leaderTerm;
     if (leaderTerm === undefined || !established || this.#hasRequestedLeaseList) return;
-    // An entry of the current term is committed, and so are all entries of earlier leaders. So the list of
-    // leases is complete.
+    // An entry of the current term is committed, and so are all entries of earlier leaders. So the applier's list of leases is complete once it has applied the commit index.
     this.#hasRequestedLeaseList = true;
     this.dependencies.applier.tell({ kind: "lease-list", term, minIndex: commit });
   }
@@ -210,7 +211,7 @@ export class LeaseKeeper {
     this.#expiringLeases.clear();
     this.#lateRenewals.clear();
     this.#checkpointResets.clear();
-    this.#keyQueryCallbacks.clear();
+    this.#leaseKeysCallbacks.clear();
     for (const batch of [...this.#pendingBatches]) this.#refuse(batch, "not-confirmed");
   }
 
@@ -229,39 +230,39 @@ export class LeaseKeeper {
     if (this.#leaderTerm === undefined) return batch.refuse("not-leader", this.#leadership);
     if (this.#pendingBatches.size >= PENDING_BATCHES_MAX) return batch.refuse("overloaded", this.#leadership);
     this.#pendingBatches.add(batch);
-    this.#confirmLeadership(this.#leaderTerm, (index) => {
+    this.#confirmLeadership(this.#leaderTerm, (readIndex) => {
       if (!this.#pendingBatches.has(batch)) return;
-      if (index === undefined) return this.#refuse(batch, "not-confirmed");
-      batch.index = index;
+      if (readIndex === undefined) return this.#refuse(batch, "not-confirmed");
+      batch.index = readIndex;
       this.#confirmedBatches.push(batch);
       this.#serveWaitingBatches();
     });
   }
 
-  #confirmLeadership(term: Term, settled: (index: LogIndex | undefined) => void): void {
-    this.dependencies.raft.tell({ kind: "confirm", term, settled });
+  #confirmLeadership(term: Term, onReadIndex: (index: LogIndex | undefined) => void): void {
+    this.dependencies.raft.tell({ kind: "confirm", term, settled: onReadIndex });
   }
 
   /**
    * Answers the batches whose read index is applied.
    *
-   * @param mayBypass Whether a renewal may be answered early if no unapplied entry can affect its lease.
+   * @param mayAnswerEarly Whether a renewal may be answered early if no unapplied entry can affect its lease.
    */
-  #serveWaitingBatches(mayBypass = false): void {
+  #serveWaitingBatches(mayAnswerEarly = false): void {
     if (!this.#lessor.primary) return;
     const waitingBatches = this.#confirmedBatches;
     this.#confirmedBatches = [];
     for (const batch of waitingBatches) {
       if (!this.#pendingBatches.has(batch)) continue;
       if (!this.#isWithinElectionTimeout(batch.arrivedAt)) this.#refuse(batch, "not-confirmed");
-      else if (batch.index! > this.#appliedPosition.index && !(mayBypass && this.#canBypass(batch)))
+      else if (batch.index! > this.#appliedPosition.index && !(mayAnswerEarly && this.#canAnswerEarly(batch)))
         this.#confirmedBatches.push(batch);
-      else batch.queries.forEach((query, position) => this.#serveQuery({ batch, position }, query));
+      else batch.queries.forEach((query, positionInBatch) => this.#serveQuery({ batch, position: positionInBatch }, query));
     }
-    if (this.#confirmedBatches.length === 0 || this.#isBypassScheduled) return;
-    this.#isBypassScheduled = true;
+    if (this.#confirmedBatches.length === 0 || this.#isEarlyAnswerTimerSet) return;
+    this.#isEarlyAnswerTimerSet = true;
     this.dependencies.clock.setTimer(RENEWAL_WAIT_MS, () => {
-      this.#isBypassScheduled = false;
+      this.#isEarlyAnswerTimerSet = false;
       this.#serveWaitingBatches(true);
     });
   }
@@ -271,7 +272,7 @@ export class LeaseKeeper {
    * for an unknown lease must wait, because an unapplied entry may grant that lease. A query for the keys of
    * a lease must wait too, because an unapplied entry may change the keys.
    */
-  #canBypass({ queries, index }: LeaseQueryBatch): boolean {
+  #canAnswerEarly({ queries, index }: LeaseQueryBatch): boolean {
     return queries.every(
       (query) =>
         !(query.kind === "time-to-live" && query.keys) &&
@@ -295,9 +296,7 @@ export class LeaseKeeper {
 
   #keepAlive(waiter: LeaseWaiter, id: LeaseId): void {
     const lease = this.#lessor.find(id);
-    // After a recovery that lost writes, the keys of an older lease may be back although the lease's holder
-    // has deleted them. So the holder is told that the lease has ended. The keys stay until the deadline,
-    // because a holder at the lost site may rely on them.
+    // A lease can't be renewed if it was granted before a recovery that lost writes. Keys that the holder has deleted may be back, so the holder is told that the lease has ended. The lease's keys stay until its deadline, because a holder at the lost site may still rely on them.
     if (lease === undefined || lease.sequence <= (this.options.lossIndex || -1))
       return this.#settleRenewal(waiter, id, 0);
     if (this.#expiringLeases.has(id) || lease.deadline <= waiter.batch.arrivedAt) {
@@ -326,9 +325,9 @@ export class LeaseKeeper {
       else this.#settle(waiter, { ...keys, bytes: Buffer.concat([bytes, keys.bytes]) });
     };
     if (lease === undefined || !keysWanted) return respondWithTtl(undefined);
-    const queryId = this.#nextKeyQueryId;
-    this.#nextKeyQueryId += 1;
-    this.#keyQueryCallbacks.set(queryId, respondWithTtl);
+    const queryId = this.#nextLeaseKeysQueryId;
+    this.#nextLeaseKeysQueryId += 1;
+    this.#leaseKeysCallbacks.set(queryId, respondWithTtl);
 
     const minIndex = 0 as LogIndex;
     this.dependencies.applier.tell({ kind: "lease-keys", id: queryId, lease: id, minIndex });
@@ -341,14 +340,14 @@ export class LeaseKeeper {
   #clearCheckpointFirst(waiter: LeaseWaiter, { id, sequence }: LeaseView, now: number): void {
     const pendingReset = this.#checkpointResets.get(id);
     if (pendingReset !== undefined) return void pendingReset.waiters.push(waiter);
-    const reset: CheckpointReset = { proposedAt: now, waiters: [waiter] };
-    this.#checkpointResets.set(id, reset);
+    const checkpointReset: CheckpointReset = { proposedAt: now, waiters: [waiter] };
+    this.#checkpointResets.set(id, checkpointReset);
     const term = this.#leaderTerm!;
     const bytes = encodeLeaseCheckpoint({ term, checkpoints: [{ id, sequence, remainingSeconds: 0 }] });
     this.#propose(term, [{ kind: "lease-checkpoint", bytes }], (hasFailed) => {
-      if (!hasFailed || this.#checkpointResets.get(id) !== reset) return;
+      if (!hasFailed || this.#checkpointResets.get(id) !== checkpointReset) return;
       this.#checkpointResets.delete(id);
-      for (const { batch } of reset.waiters) this.#refuse(batch, "not-confirmed");
+      for (const { batch } of checkpointReset.waiters) this.#refuse(batch, "not-confirmed");
     });
   }
 
@@ -377,19 +376,19 @@ export class LeaseKeeper {
     const isEntryFull = overdueLeases.length === EXPIRIES_PER_ENTRY_MAX;
     const expireNextLeases = (): void =>
       this.#expireOverdueLeases(term, isEntryFull ? countMax - overdueLeases.length : 0);
-    this.#confirmLeadership(term, (index) => {
-      if (term === this.#leaderTerm) this.#expire(overdueLeases, now, index !== undefined, expireNextLeases);
+    this.#confirmLeadership(term, (readIndex) => {
+      if (term === this.#leaderTerm) this.#expire(overdueLeases, now, readIndex !== undefined, expireNextLeases);
     });
   }
 
   /**
    * Proposes the expiry of overdue leases, after a heartbeat round has checked this member's leadership.
    *
-   * @param foundAt When the leases were found to be overdue. The heartbeat round began after that time.
+   * @param foundOverdueAt When the leases were found to be overdue. The heartbeat round began after that time.
    */
   #expire(
     overdueLeases: readonly LeaseView[],
-    foundAt: number,
+    foundOverdueAt: number,
     isLeadershipConfirmed: boolean,
     onApplied: () => void,
   ): void {
@@ -397,7 +396,7 @@ export class LeaseKeeper {
       (lease) =>
         isLeadershipConfirmed &&
         this.#lessor.find(lease.id) === lease &&
-        lease.deadline <= foundAt &&
+        lease.deadline <= foundOverdueAt &&
         !this.#expiringLeases.has(lease.id),
     );
     if (leasesToExpire.length > 0) this.#proposeExpiries(leasesToExpire, onApplied);
@@ -410,11 +409,11 @@ export class LeaseKeeper {
       this.#expiringLeases.add(id);
       return { kind: "lease-expire", bytes: encodeLeaseExpire({ id, sequence, term }) };
     });
-    const settled = (hasFailed: boolean): void => {
+    const onProposalOutcome = (hasFailed: boolean): void => {
       if (!hasFailed) return onApplied?.();
       for (const { id } of leases) if (this.#expiringLeases.delete(id)) this.#lessor.postpone(id);
     };
-    this.#propose(term, commands, settled, startOwnSpan(this.dependencies.tracer, "lease expiry"));
+    this.#propose(term, commands, onProposalOutcome, startOwnSpan(this.dependencies.tracer, "lease expiry"));
   }
 
   /**
@@ -469,18 +468,18 @@ export class LeaseKeeper {
   }
 
   #checkpointCleared(id: LeaseId): void {
-    const reset = this.#checkpointResets.get(id);
+    const checkpointReset = this.#checkpointResets.get(id);
     const lease = this.#lessor.find(id);
-    if (reset === undefined || lease === undefined) return;
+    if (checkpointReset === undefined || lease === undefined) return;
     this.#checkpointResets.delete(id);
     this.#lessor.checkpointCleared(id);
     if (this.#expiringLeases.has(id))
-      return pushAll(getOrCreateWaiters(this.#lateRenewals, id), reset.waiters);
+      return pushAll(getOrCreateWaiters(this.#lateRenewals, id), checkpointReset.waiters);
     this.#lessor.renew(id, this.dependencies.clock.now());
-    for (const waiter of reset.waiters) {
+    for (const waiter of checkpointReset.waiters) {
       // The entry that cleared the checkpoint is committed, which proves that this member was leader when it
       // proposed the entry.
-      if (this.#isWithinElectionTimeout(Math.max(reset.proposedAt, waiter.batch.arrivedAt))) {
+      if (this.#isWithinElectionTimeout(Math.max(checkpointReset.proposedAt, waiter.batch.arrivedAt))) {
         this.#settleRenewal(waiter, id, lease.ttlSeconds);
       } else this.#refuse(waiter.batch, "not-confirmed");
     }

@@ -1,12 +1,9 @@
 import type { Logger } from "@quorate/telemetry";
 
 export interface LeaseLimitOptions {
-  /**
-   * How many leases fit into the configured memory limit. More leases are allowed with a warning, because the
-   * process can survive them.
-   */
+  /** How many leases fit into the configured memory limit. Exceeding this number only causes a warning, because the process can survive it. */
   readonly advisedLeasesMax: number;
-  /** How many leases fit into the memory of the container or machine. */
+  /** The hard limit: how many leases fit into the memory of the container or machine. */
   readonly max: number;
 }
 

@@ -7,10 +7,7 @@ import { encodeResults, encodeRefusalResponse } from "../messages/node-responses
 export class LeaseQueryBatch {
   readonly #results: Result[];
   #missingResultCount: number;
-  /**
-   * The index that must be applied before the response. `undefined` until a quorum has confirmed the
-   * leadership.
-   */
+  /** The read index: the log index that must be applied before the queries are answered. `undefined` until a quorum has confirmed the leadership. */
   index: LogIndex | undefined;
 
   constructor(
@@ -51,5 +48,6 @@ export class LeaseQueryBatch {
 /** Identifies one lease query within its batch, while the query waits for its result. */
 export interface LeaseWaiter {
   readonly batch: LeaseQueryBatch;
+  /** The index of the query in `batch.queries`. */
   readonly position: number;
 }

@@ -10,7 +10,7 @@ import { decodeCommand, decodeRawCommandBatch } from "@quorate/wire";
  */
 export class UnappliedEntries {
   readonly #undecodedBatches = new Deque<readonly Entry[]>();
-  #lastIndex = 0;
+  #lastAddedIndex = 0;
   #appliedIndex = 0;
   /** For each lease, the index of the last unapplied entry that revokes it. */
   readonly #revokeIndexByLease = new Map<LeaseId, number>();
@@ -23,7 +23,7 @@ export class UnappliedEntries {
   /** Must be called with all entries that are handed to the applier. */
   add(entries: readonly Entry[]): void {
     this.#undecodedBatches.push(entries);
-    this.#lastIndex = Math.max(this.#lastIndex, entries.at(-1)!.index);
+    this.#lastAddedIndex = Math.max(this.#lastAddedIndex, entries.at(-1)!.index);
   }
 
   applied(index: number): void {
@@ -40,7 +40,7 @@ export class UnappliedEntries {
    * because the lessor proposed them and already knows of them.
    */
   cannotAffect(id: LeaseId, index: number): boolean {
-    if (index > this.#lastIndex) return false;
+    if (index > this.#lastAddedIndex) return false;
     for (const entries of this.#undecodedBatches.drain()) for (const entry of entries) this.#decode(entry);
     return this.#barrierIndex <= this.#appliedIndex && !this.#revokeIndexByLease.has(id);
   }

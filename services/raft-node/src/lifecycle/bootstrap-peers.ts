@@ -6,6 +6,7 @@ import { requestOnBootstrapSubject, serveBootstrapSubject } from "../messages/bo
 import { decodeBootstrapResponse, encodeBootstrapResponse, BOOTSTRAP_QUERY } from "./bootstrap-messages";
 
 export interface BootstrapPeersOptions {
+  /** This member's id. */
   readonly self: bigint;
   /** Returns the initial members to ask now. */
   readonly others: () => readonly { readonly id: bigint; readonly name: string }[];
@@ -25,6 +26,7 @@ export class BootstrapPeers implements Disposable {
   /** The last known bootstrap state ("empty" or "begun") of each other initial member. */
   readonly #lastStates = new Map<bigint, InitialMemberResponse["kind"] | undefined>();
   #hasPeerChanged = false;
+  /** The current wait between two rounds of queries. `end` ends the wait early. */
   #pause: { readonly timer: Timer; readonly end: () => void } | undefined;
 
   constructor(
@@ -41,9 +43,9 @@ export class BootstrapPeers implements Disposable {
       ["founders", BOOTSTRAP_QUERY],
       (query, respond) => {
         respond(encodeBootstrapResponse(options.currentResponse()));
-        const kind = query.hasBegun ? "begun" : "empty";
-        if (this.#lastStates.get(query.asker) === kind) return;
-        this.#lastStates.set(query.asker, kind);
+        const askerState = query.hasBegun ? "begun" : "empty";
+        if (this.#lastStates.get(query.asker) === askerState) return;
+        this.#lastStates.set(query.asker, askerState);
         this.#hasPeerChanged = true;
         this.#pause?.end();
       },

@@ -21,17 +21,14 @@ import * as z from "zod";
 
 const LOG_TIMES_FILE = "log-times.json";
 export const LOG_TIMES_FORMAT = 1;
-/**
- * How many recorded log ends the file keeps. An entry that is older than all of them is dated later than it
- * was really written. That errs on the safe side: no write is discarded by mistake.
- */
-const LOG_TIMES_MAX = 32;
-const LOG_TIME = z.object({ term: z.int(), index: z.int(), by: z.number() });
-const LOG_TIMES_JSON = {
+/** How many recorded log ends the file keeps. For an entry that is older than all of them, the estimated write time is later than the real one. That errs on the safe side: no write is discarded by mistake. */
+const RECORDED_LOG_ENDS_MAX = 32;
+const LOG_TIME_SCHEMA = z.object({ term: z.int(), index: z.int(), by: z.number() });
+const LOG_TIMES_FILE_SPEC = {
   format: LOG_TIMES_FORMAT,
   schema: z.object({
     directoryId: z.string(),
-    times: z.array(LOG_TIME),
+    times: z.array(LOG_TIME_SCHEMA),
     starts: z.array(LOGGED_START_SCHEMA).default([]),
   }),
 };
@@ -40,7 +37,7 @@ const LOG_TIMES_JSON = {
  * A recorded end of the log: the entry with this term and index was written no later than `by`, in
  * milliseconds since 1970.
  */
-export type LogTime = Readonly<z.infer<typeof LOG_TIME>>;
+export type LogTime = Readonly<z.infer<typeof LOG_TIME_SCHEMA>>;
 
 /** Returns `times` with the current end of the log appended, unless that end is recorded already. */
 export function withLogTime(
@@ -53,7 +50,7 @@ export function withLogTime(
   // If the log is shorter now, drop the times of the missing entries, because new entries will reuse their
   // indexes.
   return [...times.filter((time) => time.index < index), { term, index, by: writtenByTime }].slice(
-    -LOG_TIMES_MAX,
+    -RECORDED_LOG_ENDS_MAX,
   );
 }
 
@@ -86,11 +83,10 @@ export async function recordStart(
       ? earlierTimes
       : withLogTime(earlierTimes, { term, index: start.index }, anchorModifiedAt);
   const starts = appendStart(earlierStarts, start);
-  // Ignore a failed write, because a member with a full disk must still start. Its log entries are then dated
-  // later than they were written.
+  // Ignore a failed write, because a member with a full disk must still start. The only effect on its log entries is that their estimated write times are later than the real ones.
   await replaceFileAsync(
     join(nodeDir, LOG_TIMES_FILE),
-    formatStoredJson(LOG_TIMES_JSON, { directoryId, times, starts }),
+    formatStoredJson(LOG_TIMES_FILE_SPEC, { directoryId, times, starts }),
   ).catch(() => undefined);
   return starts;
 }
@@ -98,9 +94,9 @@ export async function recordStart(
 function readLogTimesFile(
   nodeDir: string,
   directoryId: string,
-): z.infer<typeof LOG_TIMES_JSON.schema> | undefined {
+): z.infer<typeof LOG_TIMES_FILE_SPEC.schema> | undefined {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-  const stored = tryReadJsonFile(join(nodeDir, LOG_TIMES_FILE), LOG_TIMES_JSON);
+  const stored = tryReadJsonFile(join(nodeDir, LOG_TIMES_FILE), LOG_TIMES_FILE_SPEC);
   return stored?.directoryId === directoryId ? stored : undefined;
 }
 

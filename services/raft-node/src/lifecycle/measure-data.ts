@@ -13,6 +13,7 @@ import { readTimeline } from "../timeline/timeline-file";
 import type { TimelineContents } from "../timeline/timeline-store";
 import { anchorChangedAt, readLogTimes, findWriteTimeBound, type LogTime } from "./log-times";
 
+/** The position before the first entry of a Raft log. */
 export const LOG_START = { term: 0, index: 0 };
 
 /** Reads and summarizes the data of a stopped member, without changing the data. */
@@ -54,17 +55,15 @@ export function summarizeOwnData(
   const { last, position, fromRevision, identity, isLearner, membership } = copy;
   const { lacksFork, writes, lastWrite } = copy.sinceFork!;
   const { earliest, latest = 0, isCovered } = newestWrite(timeline.spans ?? [], position.revision);
-  // Estimate the time of the last write. The timeline file is saved only after some seconds. The anchor file
-  // changes with each write, but also at each start and election.
+  // Estimate an upper bound for the time of the last write. The timeline file may lack that write, because it is saved only after some seconds. Then use the modification time of the anchor file (`anchoredAt`). That time may be too late, because the file also changes at each start and election.
   const isLastWriteInTimeline = isCovered && writes !== "without-revision";
   const upperBound = isLastWriteInTimeline ? latest : Math.max(latest, anchoredAt);
-  // Don't go below the timeline's earliest time for the write, because this member's clock may be behind the
-  // leader's.
-  const boundFromStarts = Math.max(
+  // The log ends that were recorded at each start can give a tighter bound. Don't go below the timeline's earliest time for the write, because this member's clock may be behind the leader's.
+  const boundFromRecordedLogEnds = Math.max(
     earliest,
     (lastWrite && findWriteTimeBound(logTimes, lastWrite)) ?? Infinity,
   );
-  const wroteAt = Math.min(upperBound, boundFromStarts);
+  const estimatedLastWriteAt = Math.min(upperBound, boundFromRecordedLogEnds);
   return {
     last,
     committed,
@@ -77,7 +76,7 @@ export function summarizeOwnData(
     // yet.
     isUnused: membership.isUnused === true || membership.clusterId !== identity.clusterId,
     lastSawLeaderAt: lastLeadershipTime(timeline, now),
-    lastWriteAt: writes && wroteAt,
+    lastWriteAt: writes && estimatedLastWriteAt,
   };
 }
 

@@ -15,18 +15,18 @@ const RESPONSE_TIMEOUT_MS = 1500;
  *   know no other members.
  */
 export async function queryMemberReports(
-  access: BrokerAccess,
+  brokerAccess: BrokerAccess,
   knownMembers: readonly bigint[] = [],
 ): Promise<MemberReport[]> {
-  const notice = await requestOnce(
-    access.transport,
-    access.subjects.leader,
+  const leaderNotice = await requestOnce(
+    brokerAccess.transport,
+    brokerAccess.subjects.leader,
     EMPTY_BYTES,
     RESPONSE_TIMEOUT_MS,
   );
-  const firstStatus = notice && (await queryNodeStatus(decodeLeaderNotice(notice).sender, access));
+  const firstStatus = leaderNotice && (await queryNodeStatus(decodeLeaderNotice(leaderNotice).sender, brokerAccess));
   const ids = new Set([...(firstStatus?.members ?? []).map(({ id }) => id), ...knownMembers]);
-  const responses = await Promise.all([...ids].map((id) => queryNodeStatus(id, access)));
+  const responses = await Promise.all([...ids].map((id) => queryNodeStatus(id, brokerAccess)));
   return responses.filter((status) => status !== undefined);
 }
 

@@ -6,11 +6,7 @@ import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { ParsedNodeOptions, NodeOptions } from "../options";
 
-/**
- * With `--auto-heal`, how long the only initial member waits for other members before it bootstraps a new
- * cluster. No operator watches such a start, so the wait lets members that joined the old cluster later show
- * up.
- */
+/** With `--auto-heal`, how long the only initial member waits for other members before it bootstraps a new cluster. The member may just have lost its data, and no operator watches such a start. The wait lets any members that have joined the old cluster make themselves known. */
 const SOLE_MEMBER_WAIT_MS = 3500;
 
 /**
@@ -43,8 +39,7 @@ export function toLifecycleFlags(options: ParsedNodeOptions): Flags {
       .filter((initialMember) => excludedNames.includes(initialMember.name))
       .map(({ id }) => id),
     hasInitialBackup: options.initialBackup !== undefined,
-    // If `--initial-backup` is restored from the backup target, the target's other backups are checked
-    // together with that backup.
+    // If `--initial-backup` is restored from the backup target, the check of that backup also covers the target's other backups. So the target needs no separate check.
     backupTarget: restoresFromTarget(options) ? undefined : backupTarget,
     ignoreBackupsUntil: ignoreBackupsUntil === undefined ? undefined : Date.parse(ignoreBackupsUntil),
     joinWaitMs: options.brokerWaitMs,
@@ -54,7 +49,7 @@ export function toLifecycleFlags(options: ParsedNodeOptions): Flags {
   };
 }
 
-/** Whether `--initial-backup-from` and `--backup-target` name one store. */
+/** Whether `--initial-backup-from` and `--backup-target` name the same blob store. */
 export function restoresFromTarget({
   initialBackupFrom: from,
   backupTarget: target,
@@ -66,10 +61,7 @@ export function restoresFromTarget({
   );
 }
 
-/**
- * Returns a canonical form of a blob store's address, for comparison. It avoids `locateBlobStore`, which
- * would load the S3 SDK and read its files although a member with data needs neither.
- */
+/** Returns a canonical form of a blob store's address, for comparison. `locateBlobStore` is not used here, because it would load the S3 SDK and read the SDK's files. A member that has data needs neither. */
 function canonicalStoreAddress(address: string): string {
   const url = URL.parse(address);
   if (url?.protocol !== "s3:")
@@ -102,11 +94,7 @@ export function resolveNodeOptions(
   };
 }
 
-/**
- * Returns what an empty data directory means under these options. etcd uses the initial cluster state
- * "existing" for a member that was just added. Together with `--member-id`, "existing" means a member that
- * has run before and lost its data.
- */
+/** Returns what an empty data directory means under these options: bootstrap a new cluster ("found"), a member that was just added ("added"), or lost data ("lost"). As in etcd, the initial cluster state "existing" means a member that was just added. But together with `--member-id`, "existing" means a member that has run before and lost its data. */
 function interpretEmptyDirectory({
   initialClusterState: state,
   givenIds,

@@ -58,10 +58,11 @@ import { BackupTargetLister, useTargetVariables } from "./backup-target-lister";
 
 export interface NodeHostDependencies {
   readonly logger: Logger;
+  /** Called when the broker denies an operation. */
   readonly denied?: (error: BrokerDeniedError) => void;
 }
 
-const RETRY_MS = 200;
+const RETRY_PAUSE_MS = 200;
 /**
  * How long a starting member waits for the lock on its Raft log. `quorate recover` holds the lock only for a
  * moment. A process that holds the lock for longer is another instance of this member.
@@ -74,6 +75,7 @@ const LOCK_WAIT_MS_MAX = 30_000;
  * directory, which may have been etcd's.
  */
 export class NodeHost implements LifecycleHost, AsyncDisposable {
+  /** The brokers of the last `connect` call. `undefined` before the first call. */
   network: BrokerNetwork | undefined;
   readonly #options: ParsedNodeOptions;
   readonly #dependencies: NodeHostDependencies;
@@ -81,7 +83,8 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   readonly #connections = new Map<bigint | undefined, PeerAccess>();
   #bootstrapPeers: BootstrapPeers | undefined;
   #backupTargetLister: BackupTargetLister | undefined;
-  #initialBackup: QueryResponses["initialBackup"] | undefined;
+  /** The cached result of checking `--initial-backup`. */
+  #initialBackupCheckResult: QueryResponses["initialBackup"] | undefined;
 
   constructor(options: ParsedNodeOptions, dependencies: NodeHostDependencies) {
     this.#options = options;
@@ -96,8 +99,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
    * Runs the startup steps, and resolves once the raft-node may open its data.
    *
    * @throws {StartRefusedError}
-   * @throws {MemberAlreadyRunningError} Another process runs as this member, which is why this process seemed
-   *   to have lost its data.
+   * @throws {MemberAlreadyRunningError} The start was refused, and the real cause is that another process already runs as this member.
    */
   async start(): Promise<Run> {
     try {
@@ -139,6 +141,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     return this.options.dataDir;
   }
 
+  /** Whether `quorate recover` has left a recovery request in the data directory. */
   hasRecoveryIntent(): Promise<boolean> {
     return existsAsync(join(this.options.dataDir, SUCCESSION_FILE));
   }
@@ -209,14 +212,14 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
         return { backups: await this.#backupTargetLister.poll() };
       }
       case "initialBackup": {
-        using _variables = this.#useInitialBackupVariables();
+        using _envOverrides = this.#useInitialBackupVariables();
         const warn = (text: string): void => this.#dependencies.logger.warn(text);
-        this.#initialBackup ??= await checkInitialBackup(
+        this.#initialBackupCheckResult ??= await checkInitialBackup(
           initialBackupLocation(this.options),
           this.flags(),
           warn,
         );
-        return { initialBackup: this.#initialBackup };
+        return { initialBackup: this.#initialBackupCheckResult };
       }
       case "serverInfos":
       case "callers":
@@ -257,6 +260,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     throw new TypeError("only quorate member takes over the data of etcd");
   }
 
+  /** Reads the member record (`lifecycle.json`), which stores this member's identity and lifecycle state. */
   record(): MemberRecord {
     return readRecord(this.options.dataDir);
   }
@@ -275,7 +279,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   pause({ ms }: Wait): Promise<void> {
     return ms === undefined && this.#bootstrapPeers !== undefined
       ? this.#bootstrapPeers.pause()
-      : pause(ms ?? RETRY_MS, systemClock);
+      : pause(ms ?? RETRY_PAUSE_MS, systemClock);
   }
 
   /**
@@ -304,14 +308,14 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   /**
-   * Restores `--initial-backup` into `directory`.
+   * Restores `--initial-backup` into the staging directory `directory`.
    *
-   * @returns False if a volume with data has been mounted meanwhile.
+   * @returns False if a volume with data was mounted as the data directory during the restore. The restored data must then not be installed.
    */
   protected async stageBackup(directory: string): Promise<boolean> {
     const options = { ...this.options, seedPeerUrls: this.flags().seedPeerUrls };
     this.#backupTargetLister?.[Symbol.dispose]();
-    using _variables = this.#useInitialBackupVariables();
+    using _envOverrides = this.#useInitialBackupVariables();
     await stageInitialBackup(directory, options, this.record(), this.#dependencies.logger);
     return !hasActiveLog(options.dataDir);
   }
@@ -323,12 +327,12 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
       write: (record: MemberRecord) => this.storeRecord(record),
     };
     let outcome = await recoverInPlace(recordStore);
-    for (let waitedMs = 0; outcome === "locked"; waitedMs += RETRY_MS) {
+    for (let waitedMs = 0; outcome === "locked"; waitedMs += RETRY_PAUSE_MS) {
       if (waitedMs >= LOCK_WAIT_MS_MAX)
         throw new StorageLockedError(
           `A member runs already in ${dataDir}. Stop it first, or give another --data-dir.`,
         );
-      await pause(RETRY_MS, systemClock);
+      await pause(RETRY_PAUSE_MS, systemClock);
       outcome = await recoverInPlace(recordStore);
     }
     if (outcome === undefined) return;
@@ -355,24 +359,23 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   async #connectionFor(id: bigint | undefined): Promise<PeerAccess> {
-    // Only the broker user of a standalone raft-node can be restricted to one member id, so other processes
-    // share one connection.
+    // A broker can restrict a login to one member id only for a standalone raft-node. So only such a raft-node needs a connection per id. Any other process uses a single connection.
     const loginId = this.flags().isSeparateNode ? id : undefined;
     const access = this.#connections.get(loginId) ?? (await this.logIn(loginId));
     this.#connections.set(loginId, access);
     return access;
   }
 
-  async #bootstrapPeersFor(self: bigint): Promise<BootstrapPeers> {
+  async #bootstrapPeersFor(ownMemberId: bigint): Promise<BootstrapPeers> {
     const { initialMembers } = this.flags();
-    const otherInitialMembers = initialMembers.filter(({ id }) => id !== self);
+    const otherInitialMembers = initialMembers.filter(({ id }) => id !== ownMemberId);
     const currentResponse = (): ReturnType<typeof initialMemberResponse> =>
       initialMemberResponse(this.record(), this.flags(), {
         backups: this.#backupTargetLister?.last,
-        initialBackup: this.#initialBackup,
+        initialBackup: this.#initialBackupCheckResult,
       });
     return (this.#bootstrapPeers ??= new BootstrapPeers(
-      { self, others: () => otherInitialMembers, currentResponse },
+      { self: ownMemberId, others: () => otherInitialMembers, currentResponse },
       await this.#connectionFor(undefined),
     ));
   }

@@ -28,10 +28,7 @@ export class QuarantinedDirectories {
     });
   }
 
-  /**
-   * The quarantined writes. A removed directory disappears only at a later call: the check is asynchronous,
-   * because a hanging disk must not block the thread.
-   */
+  /** The writes that exist only in the quarantined directories. If a directory was removed, its writes are left out only from a later call on. That is because the directories are checked asynchronously, so that a hanging disk doesn't block the thread. */
   get writes(): readonly KeptWrites[] {
     if (this.clock.now() < this.#nextCheckAt) return this.#quarantinedWrites;
     this.#nextCheckAt = this.clock.now() + CHECK_EVERY_MS;

@@ -1,6 +1,6 @@
 import { flushLogs } from "@quorate/telemetry";
 
-/** The environment as the process received it. Some variables, such as systemd's, are removed later. */
+/** A copy of the environment variables at the start of the process. The copy is needed because some variables, such as systemd's, are later removed from `process.env`. */
 const ORIGINAL_ENVIRONMENT = { ...process.env };
 
 /**

@@ -41,6 +41,7 @@ import { StartRefusedError, type LifecycleHost } from "./run-lifecycle";
  * same name.
  */
 export interface RunningMemberHost extends Pick<LifecycleHost, "flags" | "write"> {
+  /** Reads the member record (`lifecycle.json`), which stores this member's identity and lifecycle state. */
   record(): MemberRecord;
   /** The value of `--data-dir`. */
   readonly dataDirOption: string;
@@ -54,8 +55,7 @@ export interface RunningMemberHost extends Pick<LifecycleHost, "flags" | "write"
   /**
    * Probes the brokers at the peer URLs of other members, and returns their server info.
    *
-   * @param connected The peer URLs of the members that have just answered over the open connections. They
-   *   need no new connection.
+   * @param connected The peer URLs to skip, because their members have just answered over an existing connection.
    */
   probeBrokers?(
     peerUrls: readonly string[],
@@ -70,7 +70,7 @@ export interface RunningMemberHost extends Pick<LifecycleHost, "flags" | "write"
   announceClone?(peerUrl: string): void;
   /** Whether a clone (a cluster started from a copy of the same data) has announced itself recently. */
   hasCloneAnnouncedItself?(): boolean;
-  /** Sends this cluster's report about its own state to the member of another cluster at this peer URL. */
+  /** Sends a report on this cluster's state to a member of a rival cluster (another cluster of the same name), at this peer URL. */
   sendSideReport?(peerUrl: string, report: SideReport): void;
 }
 
@@ -89,14 +89,15 @@ export interface RivalClusterMonitorDependencies extends PeerAccess {
    * disk.
    */
   readonly status: () => Pick<NodeStatus, "revision" | "lastIndex" | "appliedIndex" | "leader" | "members">;
+  /** Returns what this member knows about the client writes in its cluster. */
   readonly writes: () => ReviewInput["writes"];
   /** Returns the site of a responsive standby member, if there is one. */
   readonly standbySite: () => string | undefined;
   /** Called at each periodic check, to answer a pending status request of `quorate recover`. */
   readonly respondToSurvey?: () => Promise<void>;
-  /** Lets Raft run, if the member has started fenced (neither voting nor serving). */
+  /** Lets Raft run, if the member has started fenced. */
   readonly release: () => void;
-  /** Whether the members that this member can't reach may have failed over to a new cluster. Default: no. */
+  /** Whether the unreachable members may have formed a new cluster by a site failover. Default: no. */
   readonly mayBeReplaced?: () => boolean;
   /**
    * Whether the cluster was restored from a backup, and some of its listed members have not taken part yet.
@@ -105,39 +106,27 @@ export interface RivalClusterMonitorDependencies extends PeerAccess {
   readonly isMissingRestoredMembers?: () => boolean;
   /** Called when the process must restart and repeat its startup decisions. */
   readonly restart: () => void;
-  /** Called when the process must exit. The text is for the operator. */
+  /** Called when the member may not keep running, so that the process must exit. `text` explains the reason to the operator. */
   readonly refused: (text: string) => void;
 }
 
 const CHECK_INTERVAL_MS = 1000;
-/**
- * A member with a leader probes for other clusters only at every tenth check. It also probes at each of the
- * first `STARTUP_CHECKS` checks, while the brokers find each other.
- */
+/** While a member has a leader, only every tenth periodic check probes for other clusters. The first `STARTUP_CHECKS` checks all probe, because the brokers are still finding each other then. */
 const CHECKS_PER_ROUTINE_PROBE = 10;
+/** How many of the first periodic checks all probe for other clusters. */
 const STARTUP_CHECKS = 3;
-/**
- * While members are missing after a restore, this member probes for other clusters at each of its first 600
- * checks (ten minutes). The missing members may start from another restore point.
- */
+/** Replaces `STARTUP_CHECKS` while members are missing after a restore: 600 checks are ten minutes. The missing members may have been restored from a different backup, and would then form a rival cluster. */
 const STARTUP_CHECKS_AFTER_RESTORE = 600;
 /**
  * How long a member must be without a leader before it reports quorum loss. Much longer than an election
  * takes.
  */
 const QUORUM_LOSS_AFTER_MS = 10_000;
-/**
- * How long a cluster that a recovery created waits for a report from the old cluster that it replaces. An old
- * cluster with a leader probes and sends its report within this time.
- */
+/** After a recovery, how long the new cluster waits for a report from the old cluster that it replaces. If the old cluster still has a leader, it probes for other clusters and sends its report within this time. */
 const OLD_CLUSTER_REPORT_WAIT_MS = (CHECKS_PER_ROUTINE_PROBE + 3) * CHECK_INTERVAL_MS;
-const LOG_REPEAT_MS = 60_000;
+const SAME_WARNING_INTERVAL_MS = 60_000;
 
-/**
- * Watches for other clusters of the same name while a member runs: a cluster that a recovery created, a clone
- * started from copied data, or a split brain. The monitor collects the input for the lifecycle's `review`,
- * and carries out the result. It also answers the initial members that ask about this member's data.
- */
+/** Watches for other clusters of the same name while a member runs: a cluster that a recovery created, a clone started from copied data, or a split brain. The monitor collects facts and passes them to the pure function `review`. It then carries out that function's decision. It also answers the initial members that ask about this member's data. */
 export class RivalClusterMonitor implements Disposable {
   /**
    * The advice for the operator on how to restore a majority. Set while this member has been without a leader
@@ -145,6 +134,7 @@ export class RivalClusterMonitor implements Disposable {
    */
   quorumLoss: Extract<Remedy, { kind: "restore-majority" }> | undefined;
   readonly #bootstrapPeers: BootstrapPeers;
+  /** The result of the last call of `review`, which judges the other clusters that this member has seen. */
   #lastReview: Review = {};
   /**
    * The deadline for the old cluster's report. Set while a newly recovered cluster without client writes
@@ -153,7 +143,9 @@ export class RivalClusterMonitor implements Disposable {
   #oldClusterReportDeadline: number | undefined;
   #memberRecord: MemberRecord;
   #isDisposed = false;
+  /** Since when this member has been seeing brokers of another cluster. `undefined` if it sees none. */
   #otherBrokersSeenSince: number | undefined;
+  /** When to log the next warning that this member has no leader. */
   #nextLeaderlessLogAt: number;
   #nextOtherClusterLogAt = -Infinity;
 
@@ -205,10 +197,7 @@ export class RivalClusterMonitor implements Disposable {
     return { writes: this.dependencies.writes(), record: this.#memberRecord };
   }
 
-  /**
-   * The cluster's current lineage (its identity, and the clusters that it replaces). The `outlived` field
-   * comes from the member record, because that field changes while the member runs.
-   */
+  /** The cluster's current lineage. Its field `outlived` lists the recoveries that became void because this cluster kept accepting writes. That field changes while the member runs, so it is taken from the member record. */
   get #lineage(): Lineage {
     const { lineage } = this.options;
     const stored = this.#memberRecord.lineage;
@@ -248,11 +237,7 @@ export class RivalClusterMonitor implements Disposable {
     throw new Error("a failover or quorate recover has replaced this member's cluster");
   }
 
-  /**
-   * Briefly keeps a newly recovered cluster from serving if the old cluster still runs, and so may have kept
-   * serving. As long as the new cluster has no client writes, the recovery can cancel itself. A single write
-   * from a client that knows the addresses of both clusters would cause a split brain instead.
-   */
+  /** Briefly keeps a newly recovered cluster from serving while the old cluster still runs. The old cluster may have kept accepting writes. In that case the recovery can cancel itself, but only as long as the new cluster has no client writes. Without this fence, one write from a client that knows both clusters' addresses would cause a split brain. */
   async fenceWhileOldClusterRuns(): Promise<void> {
     const { host, clock } = this.dependencies;
     if (!isUnusedSinceRecovery(this.#writesAndRecord)) return;
@@ -291,14 +276,14 @@ export class RivalClusterMonitor implements Disposable {
       this.otherCluster !== undefined ||
       this.#otherBrokersSeenSince !== undefined ||
       (host.callers?.().length ?? 0) > 0;
-    const isSteady =
+    const hasLeaderAndNoRivalSigns =
       hasLeader &&
       !seesOtherCluster &&
       host.hasCloneAnnouncedItself?.() !== true &&
       this.dependencies.mayBeReplaced?.() !== true;
     const isMissingRestoredMembers = this.dependencies.isMissingRestoredMembers?.() === true;
     const isRoutineCheck =
-      isSteady && checkNumber > (isMissingRestoredMembers ? STARTUP_CHECKS_AFTER_RESTORE : STARTUP_CHECKS);
+      hasLeaderAndNoRivalSigns && checkNumber > (isMissingRestoredMembers ? STARTUP_CHECKS_AFTER_RESTORE : STARTUP_CHECKS);
     if (isRoutineCheck && checkNumber % CHECKS_PER_ROUTINE_PROBE !== 0) return;
     const shouldQueryVoters = clock.now() >= this.#nextLeaderlessLogAt;
     const pendingNotices = collectNotices(this.dependencies);
@@ -313,14 +298,14 @@ export class RivalClusterMonitor implements Disposable {
       shouldQueryVoters ? this.#bootstrapPeers.queryAll() : undefined,
     ]);
     if (this.#isDisposed) return;
-    const input = this.#reviewInput({ notices, ...brokerProbes, ...(initialMembers && { initialMembers }) });
-    await this.#reviewAndAct(input);
-    if (shouldQueryVoters && !this.#isDisposed) this.#logLeaderless(input);
+    const reviewInput = this.#reviewInput({ notices, ...brokerProbes, ...(initialMembers && { initialMembers }) });
+    await this.#reviewAndAct(reviewInput);
+    if (shouldQueryVoters && !this.#isDisposed) this.#logLeaderless(reviewInput);
   }
 
-  async #reviewAndAct(input: ReviewInput): Promise<void> {
+  async #reviewAndAct(reviewInput: ReviewInput): Promise<void> {
     const { host, clock, logger, restart, refused } = this.dependencies;
-    const result = review(input);
+    const reviewResult = review(reviewInput);
     const {
       changes = [],
       restarts: mustRestart,
@@ -329,7 +314,7 @@ export class RivalClusterMonitor implements Disposable {
       seesOtherBrokers,
       urlsToDial = [],
       outgoingReport,
-    } = result;
+    } = reviewResult;
     const now = clock.now();
     this.#otherBrokersSeenSince =
       seesOtherBrokers === true ? (this.#otherBrokersSeenSince ?? now) : undefined;
@@ -337,16 +322,16 @@ export class RivalClusterMonitor implements Disposable {
     if (mustRestart === true || refusal !== undefined) {
       this[Symbol.dispose]();
       return refusal
-        ? refused(describeRefusal(refusal.reason, input.flags, host.dataDirOption).text)
+        ? refused(describeRefusal(refusal.reason, reviewInput.flags, host.dataDirOption).text)
         : restart();
     }
     const previousOtherCluster = this.otherCluster;
-    this.#lastReview = result;
+    this.#lastReview = reviewResult;
     for (const url of outgoingReport?.urls ?? []) host.sendSideReport?.(url, outgoingReport!.report);
     const awaitsOldClusterReport =
       now < (this.#oldClusterReportDeadline ?? 0) &&
       otherCluster?.split === undefined &&
-      seesPredecessor(input);
+      seesPredecessor(reviewInput);
     if (!awaitsOldClusterReport) this.#oldClusterReportDeadline = undefined;
     if (!this.isFenced) this.dependencies.release();
     if (urlsToDial.length > 0) host.connectToPeers?.(urlsToDial);
@@ -354,10 +339,10 @@ export class RivalClusterMonitor implements Disposable {
     if (otherCluster === undefined || otherCluster.split !== previousOtherCluster?.split)
       this.#nextOtherClusterLogAt = -Infinity;
     if (otherCluster === undefined || now < this.#nextOtherClusterLogAt) return;
-    this.#nextOtherClusterLogAt = now + LOG_REPEAT_MS;
+    this.#nextOtherClusterLogAt = now + SAME_WARNING_INTERVAL_MS;
     logger.error(`TWO CLUSTERS: ${otherClusterText(otherCluster)}`, {
       other: otherCluster.url,
-      remedy: remedyText(remedyFor(otherCluster, { name: input.flags.name, dataDir: host.dataDirOption })),
+      remedy: remedyText(remedyFor(otherCluster, { name: reviewInput.flags.name, dataDir: host.dataDirOption })),
     });
   }
 
@@ -373,28 +358,26 @@ export class RivalClusterMonitor implements Disposable {
     this.#memberRecord = record;
   }
 
-  #logLeaderless(input: ReviewInput): void {
+  #logLeaderless(reviewInput: ReviewInput): void {
     const { logger, status, clock, host, standbySite } = this.dependencies;
-    this.#nextLeaderlessLogAt = clock.now() + LOG_REPEAT_MS;
-    const { empty: emptyVoters, unresponsive: unresponsiveVoters, copies } = observeVoters(input);
-    // The usual advice for a quorum loss is wrong right after a restore, when starting members with empty
-    // disks does create the first majority.
-    if (isFreshRestore(input)) {
+    this.#nextLeaderlessLogAt = clock.now() + SAME_WARNING_INTERVAL_MS;
+    const { empty: emptyVoters, unresponsive: unresponsiveVoters, copies } = observeVoters(reviewInput);
+    // Don't give the usual advice for a quorum loss right after a restore. In that situation the first majority comes about when the other members start with empty disks.
+    if (isFreshRestore(reviewInput)) {
       const remedy = remedyText({ kind: "start-after-restore", members: unresponsiveVoters });
       if (this.otherCluster === undefined)
         logger.warn("this member was restored, and waits for a majority", { remedy });
       return;
     }
-    const location = { name: input.flags.name, dataDir: host.dataDirOption };
+    const location = { name: reviewInput.flags.name, dataDir: host.dataDirOption };
     this.quorumLoss = {
       kind: "restore-majority",
       at: location,
       standbySite: standbySite(),
-      // A member that still waits for the data of a recovered cluster lists the voters of the replaced
-      // cluster, so don't name them.
-      silent: input.writes.isUnused ? undefined : unresponsiveVoters,
+      // A member that still waits for the data of a recovered cluster has only the old cluster's member list. Its unresponsive voters are out of date, so leave them out of the advice.
+      silent: reviewInput.writes.isUnused ? undefined : unresponsiveVoters,
     };
-    const unstartedProblem = unstartedVoterProblem(
+    const neverStartedVoterProblem = unstartedVoterProblem(
       status()
         .members.filter(hasVote)
         .map(({ id, name }) => ({
@@ -404,13 +387,13 @@ export class RivalClusterMonitor implements Disposable {
         })),
     );
     logger.warn(
-      unstartedProblem?.text ??
+      neverStartedVoterProblem?.text ??
         "this member sees no leader: a majority of the voters must run with their data",
       {
-        data: copiesText([{ name: input.flags.name, copy: input.ownStatus }, ...copies]),
+        data: copiesText([{ name: reviewInput.flags.name, copy: reviewInput.ownStatus }, ...copies]),
         ...(emptyVoters.length > 0 && { emptyDisks: emptyVoters.join(", ") }),
         ...(unresponsiveVoters.length > 0 && { noAnswer: unresponsiveVoters.join(", ") }),
-        remedy: unstartedProblem?.remedy ?? remedyText(this.quorumLoss),
+        remedy: neverStartedVoterProblem?.remedy ?? remedyText(this.quorumLoss),
       },
     );
   }

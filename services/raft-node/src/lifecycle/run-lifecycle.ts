@@ -25,27 +25,27 @@ import {
 } from "@quorate/lifecycle";
 import type { Logger } from "@quorate/telemetry";
 
-/**
- * The disk and network operations of a starting member. `NodeHost` is the real implementation, and the
- * simulation has another.
- */
+/** The disk and network operations of a starting member. `NodeHost` is the real implementation. The simulation tests have their own. */
 export interface LifecycleHost {
   flags(): Flags;
   /** Reads the state of the data directory, and changes nothing. */
   readDirectory(): DiskState;
-  /** Returns new random values, such as ids. `decide` is pure and can't generate them itself. */
+  /** Returns new random values, such as ids. The function `decide`, which chooses each startup step, is pure and can't generate them itself. */
   generateRandomValues(): RandomIds;
-  /**
-   * Performs a query that `decide` has asked for. Returns an object with the response under the query's name.
-   */
+  /** Performs a query that the startup logic (`decide`) needs. Returns an object that holds the response under the query's name. */
   query(question: HostQuery): Promise<Partial<QueryResponses>>;
   /** Completes pending work on the data directory, such as a recovery or a quarantine. */
   finish(work: UnfinishedWork): Promise<void>;
   connect(network: BrokerNetwork): Promise<void>;
   /** Writes the member record. The record is on disk when the promise resolves. */
   write(record: MemberRecord): Promise<void>;
-  /** @returns The new path of the data. */
+  /**
+   * Moves a part of the member's data into a quarantine directory.
+   *
+   * @returns The new path of the data.
+   */
   quarantine(part: QuarantinedPart): Promise<string | undefined>;
+  /** Takes over the data directory of an etcd member. */
   takeOver(step: Extract<Step, { kind: "take-over" }>): Promise<TakeoverOutcome>;
   /** Waits before the next step. It may return early if another initial member appears. */
   pause(wait: Wait): Promise<void>;
@@ -73,9 +73,9 @@ export class StartRefusedError extends Error {
   }
 }
 
-/** For this long, a starting member logs neither the waits that are normal during startup nor any advice. */
+/** For this long after its start, a member logs no advice, and doesn't log the waits that are normal during startup. */
 const QUIET_PERIOD_MS = 10_000;
-const LOG_REPEAT_MS = 30_000;
+const SAME_LOG_LINE_INTERVAL_MS = 30_000;
 /** The minimum time between two log lines with different texts. */
 const LOG_INTERVAL_MS_MIN = 1000;
 
@@ -92,9 +92,9 @@ export async function runLifecycle(
 ): Promise<Run> {
   const startedAt = clock.now();
   let connectedAt = startedAt;
-  let responses: StartInput["responses"] = {};
+  let queryResponses: StartInput["responses"] = {};
   const seenMemberNames = new Set<string>();
-  let takeover: StartInput["takeover"];
+  let etcdTakeoverOutcome: StartInput["takeover"];
   let randomValues = host.generateRandomValues();
   let lastLogged = { line: "", at: -Infinity };
   const logWait = ({ text, remedy, isExpected }: WaitDescription, elapsedMs: number): void => {
@@ -104,29 +104,29 @@ export async function runLifecycle(
     // electing a leader.
     const advice = remedy && isPastQuietPeriod ? { remedy: remedyText(remedy) } : undefined;
     const line = `${text} ${advice?.remedy}`;
-    if (elapsedMs - lastLogged.at < (line === lastLogged.line ? LOG_REPEAT_MS : LOG_INTERVAL_MS_MIN)) return;
+    if (elapsedMs - lastLogged.at < (line === lastLogged.line ? SAME_LOG_LINE_INTERVAL_MS : LOG_INTERVAL_MS_MIN)) return;
     lastLogged = { line, at: elapsedMs };
     logger.warn(text, advice);
   };
   for (;;) {
     const elapsedMs = clock.now() - startedAt;
     const flags = host.flags();
-    const directory = host.readDirectory();
+    const directoryState = host.readDirectory();
     const step = decide({
       flags,
-      directory,
+      directory: directoryState,
       network: host.network,
-      responses,
+      responses: queryResponses,
       seenMembers: [...seenMemberNames],
-      takeover,
+      takeover: etcdTakeoverOutcome,
       elapsedMs,
       connectedMs: clock.now() - connectedAt,
       randomIds: randomValues,
     });
     switch (step.kind) {
       case "ask":
-        responses = { ...responses, ...(await host.query(step.query)) };
-        for (const { name } of responses.notices ?? []) seenMemberNames.add(name);
+        queryResponses = { ...queryResponses, ...(await host.query(step.query)) };
+        for (const { name } of queryResponses.notices ?? []) seenMemberNames.add(name);
         break;
       case "write":
         await host.write(step.record);
@@ -138,30 +138,30 @@ export async function runLifecycle(
         connectedAt = clock.now();
         // Keep the brokers' server info. It doesn't depend on this connection, and fetching it is slow if a
         // peer's machine is off.
-        responses = responses.serverInfos === undefined ? {} : { serverInfos: responses.serverInfos };
+        queryResponses = queryResponses.serverInfos === undefined ? {} : { serverInfos: queryResponses.serverInfos };
         break;
       case "finish":
         await host.finish(step.work);
-        responses = {};
+        queryResponses = {};
         break;
       case "quarantine":
         logger.warn(startWarningText(step.warning), { path: await host.quarantine(step.part) });
-        responses = {};
+        queryResponses = {};
         break;
       case "take-over":
-        takeover = await host.takeOver(step);
-        responses = {};
+        etcdTakeoverOutcome = await host.takeOver(step);
+        queryResponses = {};
         break;
       case "wait":
         if (step.reason !== undefined) logWait(describeWait(step.reason), elapsedMs);
         await host.pause(step);
         // Keep the summary of this member's own data. Computing it needs a copy of the data, and the data
         // don't change during a wait.
-        responses = responses.ownData === undefined ? {} : { ownData: responses.ownData };
+        queryResponses = queryResponses.ownData === undefined ? {} : { ownData: queryResponses.ownData };
         break;
       case "refuse":
         if (step.record !== undefined) await host.write(step.record);
-        throw new StartRefusedError(step.reason, flags, directory.path);
+        throw new StartRefusedError(step.reason, flags, directoryState.path);
       case "run":
         for (const warning of step.warnings) logger.warn(startWarningText(warning));
         return step;

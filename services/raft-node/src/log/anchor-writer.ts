@@ -4,11 +4,9 @@ import type { Anchor, LogPosition, LogStorage, LogWrite } from "@quorate/storage
 import type { InitialAnchor } from "../messages/log-writer-messages";
 
 export interface AnchorWriterOptions {
-  /**
-   * How far the anchor file (the separate record of the log's end) may lag behind the log, in milliseconds
-   * and in entries. The file is written when either limit is reached.
-   */
+  /** How long the anchor file may lag behind the log, in milliseconds. The file is written when this limit or `lagEntriesMax` is reached. */
   readonly lagMsMax: number;
+  /** By how many entries the anchor file may lag behind the log. */
   readonly lagEntriesMax: number;
   /**
    * If true, the anchor file never lags behind the log: it is written before any write is acknowledged. That
@@ -27,6 +25,7 @@ export class AnchorWriter {
   #initialAnchor: InitialAnchor | undefined;
   #term = 0 as Term;
   #vote: MemberId | undefined;
+  /** While the log is being repaired: the last lost entry, which the log must regain. */
   #repairTarget: InitialAnchor["repairTarget"];
   /** The number of appended entries and truncations since the anchor file was last written. */
   #changesSinceWrite = 0;
@@ -52,8 +51,7 @@ export class AnchorWriter {
     this.#vote = initialAnchor.vote;
     this.#repairTarget = initialAnchor.repairTarget;
     this.#write();
-    // A log that has lost the record of a start has too low an incarnation number from then on. In that case
-    // write both slots of the anchor file, so that losing one slot doesn't make an incarnation number repeat.
+    // The log counts the member's starts (its incarnation number). If the log has lost the record of a start, only the anchor file has the right count from then on. In that case write both slots (copies) of the anchor file, so that the loss of one slot can't make a number repeat.
     if (initialAnchor.incarnation > storage.start.incarnation) this.#write();
     if (!storage.start.anchored) storage.markAnchored();
   }

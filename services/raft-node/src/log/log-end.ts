@@ -6,7 +6,7 @@ import type { Anchor, AnchorRecord, LogPosition, LogStart, LogStorage } from "@q
  */
 export interface AnchorLookup {
   readonly record: AnchorRecord | undefined;
-  /** How many of the anchor file's two slots are corrupt. */
+  /** How many of the anchor file's two slots (copies of its record) are corrupt. */
   readonly corruptSlots: number;
   /**
    * The log's entry at the index that the anchor file names. `undefined` if that entry is missing or
@@ -18,7 +18,7 @@ export interface AnchorLookup {
 /**
  * Looks up the log entry that the anchor file names as the end of the log.
  *
- * @throws {StorageCorruptionError} that entry is corrupt.
+ * @throws {StorageCorruptionError} If the log entry is corrupt.
  */
 export function lookUpAnchor(anchor: Anchor, log: Pick<LogStorage, "start" | "read">): AnchorLookup {
   const { recordAtOpen: record, corruptSlots } = anchor;
@@ -33,8 +33,8 @@ export function lookUpAnchor(anchor: Anchor, log: Pick<LogStorage, "start" | "re
 }
 
 /** Returns the last entry of the log. */
-export function lastLogPosition(start: LogStart): LogPosition {
-  const lastEntry = start.tail.at(-1);
-  if (lastEntry === undefined) return { at: start.compacted, chain: start.compactedChain };
+export function lastLogPosition(logAtOpen: LogStart): LogPosition {
+  const lastEntry = logAtOpen.tail.at(-1);
+  if (lastEntry === undefined) return { at: logAtOpen.compacted, chain: logAtOpen.compactedChain };
   return { at: { term: lastEntry.term, index: lastEntry.index }, chain: lastEntry.chain };
 }

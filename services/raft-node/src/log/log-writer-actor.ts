@@ -121,9 +121,9 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
     if (this.#pendingCompaction === undefined) return;
     const { upTo, configuration } = this.#pendingCompaction;
     const { storage, reports } = this.dependencies;
-    const compacted = storage.compact(upTo, configuration, this.options.compactionEntriesMax);
-    reports.tell({ kind: "compacted", ...compacted });
-    if (compacted.at.index < upTo) this.#scheduleCompaction();
+    const compactionResult = storage.compact(upTo, configuration, this.options.compactionEntriesMax);
+    reports.tell({ kind: "compacted", ...compactionResult });
+    if (compactionResult.at.index < upTo) this.#scheduleCompaction();
     else this.#pendingCompaction = undefined;
   }
 }

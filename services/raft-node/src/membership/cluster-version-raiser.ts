@@ -4,7 +4,7 @@ import type { MemberId, PeerStatus, RaftStatus } from "@quorate/raft";
 import { isOldVersion, type Membership } from "@quorate/state-machine";
 import type { RaftMessage } from "../messages/raft-messages";
 
-/** The part of the Raft status that is needed here. */
+/** The fields of the Raft status that `ClusterVersionRaiser` needs. */
 interface LeaderStatus extends Pick<RaftStatus, "role" | "established"> {
   readonly peers: readonly Pick<PeerStatus, "member" | "active">[];
 }

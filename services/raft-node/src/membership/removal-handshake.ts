@@ -39,7 +39,7 @@ export class RemovalHandshake {
     this.tick();
   }
 
-  /** Records that the member `confirmingMember` has applied the removal of this member. */
+  /** Records that another member has applied the removal of this member. */
   confirm(confirmingMember: MemberId): void {
     this.#confirmedBy.add(confirmingMember);
     const confirmationCount = this.#remainingVoters.filter((id) => this.#confirmedBy.has(id)).length;

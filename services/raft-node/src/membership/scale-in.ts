@@ -8,17 +8,14 @@ type Member = Pick<NodeMember, "id" | "name">;
 
 export interface ScaleInDependencies {
   readonly status: () => Pick<NodeStatus, "memberId" | "leader"> & { readonly members: readonly Member[] };
-  /** Returns the file names in the directory of `--member-files`. */
+  /** Returns the file names in the directory of `--member-files`, which has one file for each pod that should be a member. */
   readonly files: () => Promise<readonly string[]>;
   /**
    * Asks Kubernetes for the StatefulSet's desired replica count. `undefined` if the member has no Kubernetes
    * service account.
    */
   readonly replicas: (() => Promise<number>) | undefined;
-  /**
-   * Asks the leader, without retrying, to remove a member. The leader removes no voter that the majority
-   * needs.
-   */
+  /** Asks the leader once to remove a member. With `ifSilent`, the leader removes the member only if it is unresponsive. The leader never removes a voter that the majority needs. */
   readonly requestRemoval: (request: {
     readonly id: Member["id"];
     readonly ifSilent: boolean;
@@ -47,7 +44,7 @@ const LEAVE_TIMEOUT_MS = 100_000;
 export class ScaleIn implements AsyncDisposable {
   #isDisposed = false;
   /** The last replica count that Kubernetes has reported. */
-  #replicas = 0;
+  #replicaCount = 0;
   #lastReplicasQuery = { at: -Infinity, hasFailed: false };
 
   /** @param name This member's name: the StatefulSet's name, followed by an ordinal. */
@@ -66,15 +63,14 @@ export class ScaleIn implements AsyncDisposable {
     const { status, requestRemoval, clock, logger } = this.dependencies;
     const { memberId: id } = status();
     const deadline = clock.now() + LEAVE_TIMEOUT_MS;
-    // Check the member list too. The leader's response may be lost, because the other members disconnect from
-    // a member that they have removed.
+    // The member list also shows whether the removal has succeeded. The leader's response may be lost, because the other members disconnect from a member that they have removed.
     const isMember = (): boolean => status().members.some((member) => member.id === id);
     // Fetch the replica count anew before each attempt. The count from before the stop may be out of date,
     // and the operator may scale up again while this member waits.
-    this.#replicas = 0;
+    this.#replicaCount = 0;
     while (isMember()) {
       await this.#refreshReplicas();
-      if (!isSurplus(this.name, this.#replicas)) return;
+      if (!isBeyondReplicaCount(this.name, this.#replicaCount)) return;
       const verdict = await requestRemoval({ id, ifSilent: false });
       if (verdict.kind === "granted") return;
       if (verdict.kind !== "wait" || clock.now() >= deadline)
@@ -101,26 +97,26 @@ export class ScaleIn implements AsyncDisposable {
   async #findMembersWithoutPod(): Promise<readonly Member[]> {
     const { memberId, leader, members } = this.dependencies.status();
     if (leader !== memberId) return [];
-    // Members with other names than the StatefulSet's pods were added by hand, and stay.
+    // Consider only the members that are named like the StatefulSet's pods. Other members were added by hand, and must stay.
     const podMembers = members.filter(
       ({ name }) => parsePodName(name).set === parsePodName(this.name).set && parsePodName(name).ordinal >= 0,
     );
     if (this.dependencies.clock.now() - this.#lastReplicasQuery.at >= REPLICAS_POLL_MS)
       await this.#refreshReplicas();
     if (!this.#lastReplicasQuery.hasFailed)
-      return podMembers.filter(({ name }) => isSurplus(name, this.#replicas));
+      return podMembers.filter(({ name }) => isBeyondReplicaCount(name, this.#replicaCount));
     const files = await this.dependencies.files();
     const hasFile = (name: string): boolean => files.includes(`${name}.yaml`);
     // If even this member's own file is missing, the directory may be wrong or not mounted.
     if (!hasFile(this.name)) return [];
     // Pods that `kubectl scale` has added have no member files, so keep the pods below the last known replica
     // count.
-    return podMembers.filter(({ name }) => !hasFile(name) && parsePodName(name).ordinal >= this.#replicas);
+    return podMembers.filter(({ name }) => !hasFile(name) && parsePodName(name).ordinal >= this.#replicaCount);
   }
 
   async #refreshReplicas(): Promise<void> {
     const { clock, logger } = this.dependencies;
-    const replicas = await this.dependencies.replicas?.().catch((error: unknown) => {
+    const replicaCount = await this.dependencies.replicas?.().catch((error: unknown) => {
       if (!this.#lastReplicasQuery.hasFailed)
         logger.warn(
           "cannot read the scale of the StatefulSet, so members don't leave before their pods end",
@@ -130,8 +126,8 @@ export class ScaleIn implements AsyncDisposable {
         );
       return undefined;
     });
-    this.#replicas = replicas ?? this.#replicas;
-    this.#lastReplicasQuery = { at: clock.now(), hasFailed: replicas === undefined };
+    this.#replicaCount = replicaCount ?? this.#replicaCount;
+    this.#lastReplicasQuery = { at: clock.now(), hasFailed: replicaCount === undefined };
   }
 }
 
@@ -139,6 +135,6 @@ export class ScaleIn implements AsyncDisposable {
  * Whether a pod's ordinal is beyond the replica count. A StatefulSet that is scaled to 0 only pauses, and
  * keeps all its members.
  */
-function isSurplus(podName: string, replicas: number): boolean {
-  return replicas > 0 && parsePodName(podName).ordinal >= replicas;
+function isBeyondReplicaCount(podName: string, replicaCount: number): boolean {
+  return replicaCount > 0 && parsePodName(podName).ordinal >= replicaCount;
 }

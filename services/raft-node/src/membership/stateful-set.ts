@@ -8,7 +8,7 @@ import type { Environment } from "@quorate/options";
 
 /** How long a stopping member waits for the Kubernetes API server, in milliseconds. */
 const API_TIMEOUT_MS = 5000;
-const RETRY_MS = 500;
+const RETRY_PAUSE_MS = 500;
 /**
  * The status codes and error codes of an API server that is busy or restarting. The next attempt may reach
  * another API server.
@@ -26,8 +26,8 @@ export class ScaleUnknownError extends Error {
  * doesn't end in a number.
  */
 export function parsePodName(name: string): { readonly set: string; readonly ordinal: number } {
-  const [, set = name, ordinal] = /^(.*)-(\d+)$/.exec(name) ?? [];
-  return { set, ordinal: Number(ordinal) };
+  const [, statefulSetName = name, ordinal] = /^(.*)-(\d+)$/.exec(name) ?? [];
+  return { set: statefulSetName, ordinal: Number(ordinal) };
 }
 
 /**
@@ -53,7 +53,7 @@ export async function readReplicas(
   const path = `/apis/apps/v1/namespaces/${namespace}/statefulsets/${statefulSetName}/scale`;
   const headers = { authorization: `Bearer ${token}` };
   const signal = AbortSignal.timeout(API_TIMEOUT_MS);
-  for (; ; await pause(RETRY_MS, systemClock)) {
+  for (; ; await pause(RETRY_PAUSE_MS, systemClock)) {
     const response = await new Promise<IncomingMessage | NodeJS.ErrnoException>((resolve) => {
       // Allow a partial chain: Go trusts an intermediate CA without its root, so Kubernetes may provide only
       // the intermediate CA.

@@ -21,6 +21,7 @@ export type ApplierMessage =
    */
   | {
       readonly kind: "apply";
+      /** The current Raft term, for the headers of the responses. */
       readonly raftTerm: Term;
       readonly entries: readonly Entry[];
       readonly awaited: readonly PendingResponse[];
@@ -48,7 +49,7 @@ export type ApplierMessage =
   | ResponsePartsMessage
   /** Gives the buffer of a large response back to the applier's pool, after the response was sent. */
   | { readonly kind: "memory"; readonly memory: ArrayBuffer }
-  /** Sets how much the applier reports about applied events from now on, for the watch fan-outs. */
+  /** Sets how much detail about applied events the applier reports from now on. These reports become the feed for the watch fan-outs. */
   | { readonly kind: "feed"; readonly mode: FeedMode }
   /**
    * The watch fan-out in this process needs the events from this revision on, even if a compaction covers
@@ -79,13 +80,14 @@ export interface EntryResponse {
 }
 
 export type ApplierReport =
-  /** Several reports in one message, in order, because each message wakes up a thread. */
+  /** Several reports in one message, in order. They are combined because each message costs a thread wake-up. */
   | { readonly kind: "together"; readonly reports: readonly ApplierReport[] }
   /** A batch was applied. `leases` has the changes of leases since the last report. */
   | {
       readonly kind: "applied";
       readonly position: AppliedPosition;
       readonly databaseBytes: number;
+      /** The store's size, alarms and authentication state. */
       readonly condition: StoreCondition;
       readonly leases: readonly LeaseChange[];
       /** The effect hash after each entry since the last report, up to `position`. */
@@ -129,6 +131,7 @@ export interface CompactionReport {
   readonly kind: "store-compacted";
   /** The rows up to this revision are deleted. */
   readonly freedRevision: Revision;
+  /** The store's size, alarms and authentication state after this step. */
   readonly condition: StoreCondition;
 }
 
@@ -157,34 +160,28 @@ export type FeedReport =
    */
   | {
       readonly kind: "feed";
+      /** The range of revisions that this report covers. */
       readonly span: FeedSpan;
       readonly batch: Uint8Array | undefined;
+      /** True if the events in `batch` lack their previous key-values. */
       readonly withoutPrevious: boolean;
-      /**
-       * The trace contexts of the revisions in `batch`. Fan-outs without watchers get these contexts too,
-       * because a later watcher may read the events from the history.
-       */
+      /** The tracing contexts of the writes in `batch`, by revision. They are sent even to fan-outs that have no watchers, because a later watcher may read these events from the history. */
       readonly traces?: RevisionTraces | undefined;
     }
   | { readonly kind: "history-answer"; readonly id: number; readonly bytes: Uint8Array };
 
-/** A log entry for whose response a requester waits at this member. */
+/** A log entry that a request at this member is waiting for. The applier must encode the entry's response. */
 export interface PendingResponse {
   readonly index: LogIndex;
+  /** The member id to put into the header of the response. */
   readonly answerAs: RespondAs;
-  /**
-   * True if the gateway has no memory for large responses now, and will fetch them later. See
-   * `ProposeRequest`.
-   */
+  /** True if the gateway is short of memory. Large responses then stay at this member, and the gateway fetches them later. See `ProposeRequest`. */
   readonly leavesUnread?: boolean | undefined;
 }
 
 export type ApplyMessage = Extract<ApplierMessage, { kind: "apply" }>;
 
-/**
- * Asks the applier for the first `wantedParts` parts of a large response. A value of 0 means that a gateway
- * will ask for parts later, and `undefined` drops the response.
- */
+/** Asks the applier to encode the first `wantedParts` parts of a large response. If `wantedParts` is 0, the applier keeps the response for a later request. If it is `undefined`, the applier drops the response. */
 export interface ResponsePartsMessage {
   readonly kind: "answer-parts";
   readonly id: bigint;
@@ -236,8 +233,9 @@ export type ApplyFailureReport =
       readonly kind: "apply-held";
       readonly index: number;
       readonly report: ApplyReport | undefined;
-      /** The last index that the applier has read without applying it. See Raft's `apply-paused`. */
+      /** The last index that the applier has read beyond the failing entry, without applying it. See Raft's input `apply-paused`. */
       readonly readUpTo: number;
+      /** The number of voter changes between the applied index and `readUpTo`. */
       readonly changes: number;
     }
   /**
@@ -245,7 +243,7 @@ export type ApplyFailureReport =
    * later entries again.
    */
   | { readonly kind: "apply-resumed" }
-  /** The entry was applied with `count` failing requests skipped, as on every member. */
+  /** The entry at `index` was applied without its `count` failing requests. Every member skips the same requests. */
   | { readonly kind: "requests-voided"; readonly index: number; readonly count: number };
 
 /**
@@ -253,6 +251,7 @@ export type ApplyFailureReport =
  * without showing the request's content.
  */
 export interface FailingRequest {
+  /** The index of the request within its log entry. */
   readonly position: number;
   readonly kind: Command["kind"];
   /** The total bytes of all keys, and of all values, in the request. */

@@ -1,7 +1,7 @@
 /**
- * The dispatcher of the bootstrap subject, `Subjects.bootstrap`. Several protocols share that subject. Their
- * requests are JSON without a common type tag, and must stay readable for members of release 0.4.0. So the
- * dispatcher recognizes each protocol by the request's fields.
+ * The protocols that share a member's bootstrap subject, `Subjects.bootstrap`. "founders" is the protocol of the initial members.
+ *
+ * The requests are JSON without a common type tag, and must stay readable for members of release 0.4.0. So the dispatcher in this file recognizes each protocol by the request's fields.
  */
 import { utf8 } from "@quorate/base";
 import { jsonWithIds } from "@quorate/storage";
@@ -15,9 +15,10 @@ type BrokerAccess = { readonly transport: Transport; readonly subjects: Subjects
 /** A schema, or a function that returns `undefined` for a malformed message. */
 type Decoder<T> = z.ZodType<T> | ((payload: Uint8Array) => T | undefined);
 type Listener = { readonly protocol: Protocol; readonly receive: (message: InboundMessage) => void };
+/** The one subscription to a bootstrap subject, with the listeners to which it passes the requests. */
 type Dispatcher = Subscription & { readonly listeners: Set<Listener> };
 
-const ANY_OBJECT = z.looseObject({});
+const ANY_OBJECT_SCHEMA = z.looseObject({});
 /**
  * The dispatchers of each transport, by subject. The map is global because the components of a process start
  * and stop at different times, and share nothing but their connection.
@@ -71,16 +72,13 @@ export async function requestOnBootstrapSubject<Decoded>(
 function subscribe(transport: Transport, subject: string): Dispatcher {
   const listeners = new Set<Listener>();
   const subscription = transport.subscribe(subject, (message) => {
-    const protocol = detectProtocol(tryParseJsonMessage(message.payload, ANY_OBJECT) ?? {});
+    const protocol = detectProtocol(tryParseJsonMessage(message.payload, ANY_OBJECT_SCHEMA) ?? {});
     for (const listener of listeners) if (listener.protocol === protocol) listener.receive(message);
   });
   return { listeners, unsubscribe: () => subscription.unsubscribe() };
 }
 
-/**
- * Detects a request's protocol from its fields. The ballots that members exchange during a takeover from etcd
- * count as "founders", the protocol of the initial members.
- */
+/** Detects a request's protocol from its fields. "founders" is the protocol of the initial members. It includes the ballots that members exchange while they take over an etcd cluster's data. */
 function detectProtocol(fields: Record<string, unknown>): Protocol {
   if ("handover" in fields) return "handover";
   if ("question" in fields) return "witness";

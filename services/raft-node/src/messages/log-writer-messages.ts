@@ -1,7 +1,7 @@
 import type { EntryId, MemberId, Term, Configuration, Entry, HardState, LogIndex } from "@quorate/raft";
 import type { LogCompacted, LogWrite } from "@quorate/storage";
 
-/** One of the databases was read completely, without finding corruption. */
+/** Reports that a scrub (a background scan) has read one of the two databases completely, and has found no corruption. */
 export interface ScrubReport {
   readonly kind: "scrubbed";
   readonly database: "state" | "log";
@@ -15,6 +15,7 @@ export interface ScrubReport {
  * allowed to start.
  */
 export interface InitialAnchor {
+  /** The number of this process start. It increases with each start of the member. */
   readonly incarnation: number;
   readonly term: Term;
   readonly vote: MemberId | undefined;
@@ -34,10 +35,7 @@ export interface LogWriterBegin extends Omit<InitialAnchor, "term" | "vote"> {
   readonly hardState: HardState;
 }
 
-/**
- * The log writer's response to `begin`. From now on, other members can distinguish this incarnation of the
- * member from earlier incarnations.
- */
+/** The log writer's response to `begin`. The incarnation (the number of this process start) is now on disk, so other members can distinguish this start from earlier ones. */
 export interface LogWriterBegun {
   readonly kind: "begun";
 }

@@ -26,8 +26,9 @@ export type RaftMessage =
       readonly messages: readonly Message[];
     }
   | { readonly kind: "unreachable"; readonly member: MemberId }
-  /** Results of the LeaderLossDetector: the leader of a term is lost, and this member must campaign. */
+  /** The `LeaderLossDetector` has found that the leader of `term` is gone. */
   | { readonly kind: "leader-lost"; readonly leader: MemberId; readonly term: Term }
+  /** This member must start an election. */
   | { readonly kind: "campaign"; readonly term: Term }
   | Extract<RaftInput, { kind: "witness-answered" | "member-stops" }>
   /**
@@ -36,10 +37,7 @@ export type RaftMessage =
    */
   | {
       readonly kind: "propose";
-      /**
-       * If set, the proposal is accepted even if too many entries wait to be applied, because those entries
-       * may be waiting for this proposal.
-       */
+      /** If set, the proposal is accepted even if too many entries wait to be applied. That is needed for a proposal that unblocks the applier, such as the report of an entry that fails to apply. */
       readonly bypassesBacklogLimit?: true;
       readonly expectedTerm: Term;
       readonly data: Uint8Array;
@@ -91,7 +89,7 @@ export type RaftMessage =
     >
   | { readonly kind: "snapshot-failed"; readonly transfer: number };
 
-/** Reports of the applier that Raft does not need. */
+/** The applier's reports about snapshot and backup chunks. They go to the components that transfer the chunks, and not to the Raft loop. */
 export type FetcherReport = Extract<
   ApplierReport,
   { kind: "snapshot-chunk" | "backup-chunk" | "snapshot-written" | "snapshot-rejected" }
@@ -111,13 +109,11 @@ export interface LeadershipChange {
  */
 export interface Requester {
   readonly respond: (bytes: Uint8Array) => void;
+  /** Is told of each step of the request, for tracing and latency metrics. */
   readonly span: RequestSteps | undefined;
   /** The member id to put into the header of the response. */
   readonly answerAs?: RespondAs;
-  /**
-   * True if the gateway has no memory for large responses now, and will fetch them later. See
-   * `ProposeRequest`.
-   */
+  /** True if the gateway is short of memory. Large responses then stay at this member, and the gateway fetches them later. See `ProposeRequest`. */
   readonly leavesUnread?: boolean | undefined;
 }
 
@@ -148,22 +144,24 @@ export interface LeadershipView {
 /** The part of a member's status that the Raft loop knows. */
 export interface NodeView {
   readonly raft: RaftStatus;
+  /** How far the log is applied: index, term and revision. */
   readonly position: AppliedPosition;
   readonly databaseBytes: number;
+  /** The store's size, alarms and authentication state. */
   readonly condition: StoreCondition;
 }
 
 /**
- * Builds the message with which this member itself proposes a membership change. `settled` is called at most
+ * Builds the message with which this member itself proposes a membership change. `onOutcome` is called at most
  * once, and never if this member doesn't learn the outcome.
  */
 export function ownMembershipChange(
   change: MembershipChange,
-  settled: (isApplied: boolean, response: Uint8Array) => void,
+  onOutcome: (isApplied: boolean, response: Uint8Array) => void,
 ): RaftMessage {
   const respond = (bytes: Uint8Array): void => {
-    const result = decodeNodeResponse(bytes);
-    settled(result.kind === "results" && result.results[0]?.ok === true, bytes);
+    const nodeResponse = decodeNodeResponse(bytes);
+    onOutcome(nodeResponse.kind === "results" && nodeResponse.results[0]?.ok === true, bytes);
   };
   const request = {
     operation: { kind: "change", request: { changeId: 0n, change } },

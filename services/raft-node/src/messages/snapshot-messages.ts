@@ -2,10 +2,7 @@ import type { LogIndex, MemberId, SnapshotHead } from "@quorate/raft";
 import type { AppliedPosition, Membership, StoreCondition } from "@quorate/state-machine";
 import type { PartRange } from "@quorate/wire";
 
-/**
- * Messages to the applier about snapshots. The applier sends its own state to other members, and installs the
- * state of another member.
- */
+/** Messages to the applier about snapshots. The applier sends its own state to other members, and installs the state of another member. In all messages, `transfer` is the id of one snapshot or backup transfer. */
 export type SnapshotMessage =
   | { readonly kind: "snapshot-open"; readonly to: MemberId; readonly transfer: number }
   | { readonly kind: "snapshot-close"; readonly to: MemberId; readonly transfer: number }
@@ -19,6 +16,7 @@ export type SnapshotMessage =
       readonly to: MemberId;
       readonly transfer: number;
       readonly sequence: number;
+      /** If set, only this byte range of the encoded chunk is wanted. */
       readonly part?: PartRange;
     }
   /** Starts receiving a snapshot into a staging database. The snapshot's chunks follow, in order. */
@@ -36,13 +34,14 @@ export type SnapshotMessage =
       readonly id: number;
       readonly transfer: number;
       readonly sequence: number;
+      /** If set, only this byte range of the encoded chunk is wanted. */
       readonly part?: PartRange;
       /**
        * The backup holds only changes after this revision; 0 means a full backup. Used only with the first
        * chunk.
        */
       readonly since: number;
-      /** With `since`, the backup holds only the leases that have changed after this log index. */
+      /** For an incremental backup: only the leases that have changed after this log index are included. */
       readonly sinceIndex?: number | undefined;
     }
   | { readonly kind: "backup-close"; readonly transfer: number };
@@ -59,7 +58,7 @@ export type SnapshotReport =
   | { readonly kind: "snapshot-closed"; readonly to: MemberId; readonly transfer: number }
   /** An encoded SnapshotChunk. `undefined` if there is none to send. */
   | { readonly kind: "snapshot-chunk"; readonly id: number; readonly chunk: Uint8Array | undefined }
-  /** An encoded SnapshotChunk of a backup, or a message that there is none. */
+  /** An encoded SnapshotChunk of a backup, or an encoded notice that no such chunk is available. */
   | { readonly kind: "backup-chunk"; readonly id: number; readonly chunk: Uint8Array }
   /** The first `chunks` chunks are in the staging database. */
   | { readonly kind: "snapshot-written"; readonly transfer: number; readonly chunks: number }

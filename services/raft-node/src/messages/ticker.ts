@@ -1,12 +1,8 @@
 import type { Clock, Instant, Scheduler, Timer } from "@quorate/base";
 
-/** A call of `nudge` fires the next tick early if this fraction of the tick interval has passed. */
+/** `Ticker.nudge` lets a tick run early, while the process is awake anyway. It does so only if this fraction of the tick interval has passed. */
 const NEARLY_DUE_FRACTION = 0.9;
-/**
- * How many tick intervals the timer waits after `nudge` was called. The extra half interval makes up for the
- * tick that `nudge` fired early. A follower also checks for a late heartbeat after 1.5 intervals, so both
- * timers share one wake-up.
- */
+/** How many tick intervals the timer waits after a call of `nudge`, which can run a tick early. The extra half interval makes up for that early tick. A follower also checks for a late heartbeat after 1.5 intervals, so both timers share one wake-up. */
 const INTERVALS_AFTER_NUDGE = 1.5;
 
 /**
@@ -17,7 +13,7 @@ const INTERVALS_AFTER_NUDGE = 1.5;
 export class Ticker implements Disposable {
   #timer: Timer | undefined;
   #intervalStartedAt: Instant = 0;
-  #isNudged = false;
+  #wasNudgedInInterval = false;
   #isStopped = false;
 
   constructor(
@@ -33,19 +29,15 @@ export class Ticker implements Disposable {
     const { clock } = this.dependencies;
     const { intervalMs } = this.options;
     this.#intervalStartedAt = clock.now();
-    this.#timer = clock.setTimer(intervalMs * (this.#isNudged ? INTERVALS_AFTER_NUDGE : 1), () =>
+    this.#timer = clock.setTimer(intervalMs * (this.#wasNudgedInInterval ? INTERVALS_AFTER_NUDGE : 1), () =>
       this.#postTick(),
     );
-    this.#isNudged = false;
+    this.#wasNudgedInInterval = false;
   }
 
-  /**
-   * Fires the next tick now if it is nearly due. Call this while the process is awake for another reason, so
-   * that the tick needs no wake-up of its own. Regular calls replace the timer, which then waits a little
-   * longer for the next call.
-   */
+  /** Fires the next tick now if it is nearly due. Call this while the process is awake for another reason, so that the tick needs no wake-up of its own. After a call, the timer waits longer than one interval. So if the calls are regular, they trigger all ticks and the timer never fires. */
   nudge(): void {
-    this.#isNudged = true;
+    this.#wasNudgedInInterval = true;
     const elapsedMs = this.dependencies.clock.now() - this.#intervalStartedAt;
     if (this.#timer !== undefined && elapsedMs >= NEARLY_DUE_FRACTION * this.options.intervalMs)
       this.#postTick();

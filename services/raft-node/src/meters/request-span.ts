@@ -2,9 +2,7 @@ import type { LogIndex } from "@quorate/raft";
 import { traceContextOf, type Span, type TraceContext, type Tracer } from "@quorate/telemetry";
 import type { Headers } from "@quorate/transport";
 
-/**
- * The first step of a request. It ends when a proposal is committed, or when a quorum has confirmed a read.
- */
+/** The name of the first traced step of a request. "replicate" ends when a proposal is committed. "confirm" ends when a quorum has confirmed a read. */
 export type AgreementStep = "replicate" | "confirm";
 
 /** An observer that is notified of each step of a request through this node. */
@@ -12,7 +10,7 @@ export interface RequestSteps extends Pick<
   RequestSpan,
   "appended" | "syncBegins" | "synced" | "committed" | "end"
 > {
-  /** Set if the request is sampled. */
+  /** The tracing context of the request. `undefined` unless the request is sampled for tracing. */
   readonly context: TraceContext | undefined;
 }
 
@@ -32,7 +30,7 @@ export class RequestSpan {
     this.#stepSpan = tracer.startSpan(agreement, root.context);
   }
 
-  /** The parent of spans that this request causes elsewhere. */
+  /** The tracing context that other components use as the parent of their spans for this request. */
   get context(): TraceContext {
     return this.root.context;
   }
@@ -64,7 +62,11 @@ export class RequestSpan {
     );
   }
 
-  /** @param error The reason of a refusal. `undefined`: the request succeeded. */
+  /**
+   * Ends all spans of the request.
+   *
+   * @param error The reason why the request was refused, or `undefined` if it succeeded.
+   */
   end(error: string | undefined): void {
     if (error !== undefined) this.root.fail(error);
     this.#fsyncSpan?.end();
@@ -73,7 +75,11 @@ export class RequestSpan {
   }
 }
 
-/** @returns `undefined` unless the sender has sampled the request. */
+/**
+ * Starts the trace of an incoming request.
+ *
+ * @returns `undefined` unless the sender has sampled the request for tracing.
+ */
 export function startRequestSpan(
   tracer: Tracer,
   name: "propose" | "read" | "lease",

@@ -5,6 +5,7 @@ import type { Headers } from "@quorate/transport";
 import { MEMBER_STEPS, waitHeaders, type MemberStep, type MemberWaits } from "@quorate/wire";
 import type { RequestSteps } from "./request-span";
 
+/** One latency histogram for each step in which a request can wait: "disk", "majority", "apply" and "read". */
 export type WaitHistograms = Readonly<Record<MemberStep, Histogram>>;
 
 export function waitHistograms(): WaitHistograms {
@@ -12,10 +13,7 @@ export function waitHistograms(): WaitHistograms {
   return Object.fromEntries(entries) as WaitHistograms;
 }
 
-/**
- * A response carries headers with the time spent in each step only if the request took at least this long,
- * because headers cost time on each hop.
- */
+/** A slow request's response carries headers with the time spent in each step. Requests faster than this get no such headers, because headers cost time on each network hop. */
 const TIMING_HEADERS_THRESHOLD_MS = 25;
 
 /**

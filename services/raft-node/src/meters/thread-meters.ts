@@ -18,16 +18,20 @@ const COUNTER_NAMES = [
   "liveBytes",
 ] as const;
 
+/** The name of a counter or gauge that the applier updates. */
 export type AppliedCount = (typeof COUNTER_NAMES)[number];
 
+/** The number of keys in the store, and the total size of the keys and their current values. */
 export type CountedKeys = Pick<StateMachine, "keyCount" | "liveBytes">;
 
+/** How many Float64 values one histogram takes in the shared memory. */
 const HISTOGRAM_CELLS = Histogram.cellCount(DISK_BUCKETS_SECONDS);
 /**
  * How many recent fsync durations are kept. Their median soon reflects a change in the disk's speed, but
  * ignores a single slow fsync.
  */
 const RECENT_SYNC_COUNT = 15;
+/** The number of Float64 values in the shared memory: two histograms, the counters, the log's byte count, and the recent fsync durations. */
 const TOTAL_CELLS = 2 * HISTOGRAM_CELLS + COUNTER_NAMES.length + 1 + RECENT_SYNC_COUNT;
 /** etcd's default for `--warning-apply-duration`. */
 const SLOW_APPLY_SECONDS = 0.1;
@@ -91,7 +95,7 @@ export class ThreadMeters {
   applied(
     entries: readonly CommittedEntry[],
     { counts, leases }: Pick<ApplyResult, "counts" | "leases">,
-    keys: CountedKeys,
+    keyTotals: CountedKeys,
     durationMs: number,
   ): void {
     let transactions = 0;
@@ -103,7 +107,7 @@ export class ThreadMeters {
     for (const { kind } of leases)
       if (kind !== "checkpointed") this.#add(kind === "granted" ? "leasesGranted" : "leasesEnded", 1);
     if (durationMs > SLOW_APPLY_SECONDS * 1000) this.#add("slowBatches", 1);
-    this.keysCounted(keys);
+    this.keysCounted(keyTotals);
   }
 
   keysCounted({ keyCount, liveBytes }: CountedKeys): void {

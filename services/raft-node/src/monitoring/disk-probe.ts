@@ -39,8 +39,8 @@ export class DiskProbe {
     if (this.#waitingCallbacks !== undefined) return void this.#waitingCallbacks.push(onResult);
     const callbacks = [onResult];
     this.#waitingCallbacks = callbacks;
-    const notifyAll = (fault: string | undefined): void =>
-      callbacks.splice(0).forEach((callback) => callback(fault));
+    const notifyAll = (diskProblem: string | undefined): void =>
+      callbacks.splice(0).forEach((callback) => callback(diskProblem));
     const timer = this.clock.setTimer(HANG_TIMEOUT_MS, () => {
       this.#isDiskHanging = true;
       notifyAll(hangMessage);

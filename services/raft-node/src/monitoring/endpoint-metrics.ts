@@ -4,7 +4,7 @@ import type { NodeStatus } from "@quorate/wire";
 
 export interface MeasuredNode {
   status(): NodeStatus;
-  /** The metrics that only the member can measure, as text. */
+  /** Returns the metrics that only the member can measure, in Prometheus text format. */
   metrics(): string;
   /** How many leaders the member has seen. */
   leaderChanges(): number;

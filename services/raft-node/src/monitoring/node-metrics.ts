@@ -15,7 +15,9 @@ export interface NodeMetricsDependencies {
   readonly meters: ThreadMeters;
   readonly counts: () => NodeCounts;
   readonly standbys: () => SiteRequestHandler["standbys"];
+  /** Returns the state of the cluster's witness, or `undefined` if there is none. */
   readonly witness: () => WitnessFacts | undefined;
+  /** Returns the writes that exist only in this member's quarantined data directories. */
   readonly quarantinedWrites: () => readonly KeptWrites[];
   /**
    * Returns the state of disaster recovery. During quorum loss, `command` is the command line that recovers
@@ -26,6 +28,7 @@ export interface NodeMetricsDependencies {
     "split"
   >;
   readonly peerProber: RoundTripProber;
+  /** The histograms of the time that requests wait in each step. */
   readonly waits: WaitHistograms;
 }
 
@@ -102,8 +105,8 @@ export function registerNodeMetrics(
     "Batches of entries that took more than 100 ms to apply.",
   );
   registry.observe("gauge", "etcd_debugging_mvcc_keys_total", "Number of keys.", () => {
-    const keys = meters.count("keys");
-    return keys < 0 ? undefined : keys; // -1 means that the scan after the start is still counting the keys
+    const keyCount = meters.count("keys");
+    return keyCount < 0 ? undefined : keyCount; // -1 means that the scan after the start is still counting the keys
   });
   registry.observe(
     "counter",
@@ -132,7 +135,7 @@ export function registerNodeMetrics(
     () => counts().traffic.heartbeatFailures,
   );
 
-  const peerSamples =
+  const createPeerSampler =
     (label: "To" | "From", selectCount: (counts: PeerCounts) => number) => (): readonly Sample[] =>
       [...counts().traffic.peers].map(([peer, peerCounts]) => ({
         labels: { [label]: peer.toString(16) },
@@ -142,20 +145,20 @@ export function registerNodeMetrics(
     "counter",
     "etcd_network_peer_sent_bytes_total",
     "Bytes of the messages to another member.",
-    peerSamples("To", ({ sentBytes }) => sentBytes),
+    createPeerSampler("To", ({ sentBytes }) => sentBytes),
   );
   registry.observe(
     "counter",
     "etcd_network_peer_received_bytes_total",
     "Bytes of the messages from another member.",
-    peerSamples("From", ({ receivedBytes }) => receivedBytes),
+    createPeerSampler("From", ({ receivedBytes }) => receivedBytes),
   );
   registry.observe(
     "counter",
     "etcd_network_peer_sent_failures_total",
     "Messages that did not reach another member, and probes that it did not answer.",
     () =>
-      peerSamples("To", ({ failures }) => failures)().map(({ labels, value }) => ({
+      createPeerSampler("To", ({ failures }) => failures)().map(({ labels, value }) => ({
         labels: labels!,
         value: value + peerProber.failuresTo(labels!["To"]!),
       })),
@@ -182,7 +185,7 @@ export function registerNodeMetrics(
         value: Number(isResponsive),
       })),
   );
-  const standbyLagSamples = (unit: "seconds" | "revisions") => (): readonly Sample[] =>
+  const createStandbyLagSampler = (unit: "seconds" | "revisions") => (): readonly Sample[] =>
     Object.entries(standbys()).map(([id, { name, lag }]) => ({
       labels: { To: id, member: name },
       value: lag?.[unit] ?? Infinity,
@@ -191,15 +194,15 @@ export function registerNodeMetrics(
     "gauge",
     "quorate_standby_lag_seconds",
     "Replication lag: age of the oldest write that a standby has not stored. Only the leader has it. Infinite while it is unknown.",
-    standbyLagSamples("seconds"),
+    createStandbyLagSampler("seconds"),
   );
   registry.observe(
     "gauge",
     "quorate_standby_lag_revisions",
     "Revisions that a standby has not stored. Only the leader has it. Infinite while it is unknown.",
-    standbyLagSamples("revisions"),
+    createStandbyLagSampler("revisions"),
   );
-  const witnessGauge = (predicate: (status: WitnessFacts) => boolean) => (): number | undefined => {
+  const createWitnessGauge = (predicate: (status: WitnessFacts) => boolean) => (): number | undefined => {
     const status = witness();
     return status === undefined || status.state === "idle" ? undefined : Number(predicate(status));
   };
@@ -207,13 +210,13 @@ export function registerNodeMetrics(
     "gauge",
     "quorate_witness_claimed",
     "1 in degraded mode: half of the voters serve alone, so that new writes may be only on their disks. Only with a witness.",
-    witnessGauge(({ state }) => state === "claimed"),
+    createWitnessGauge(({ state }) => state === "claimed"),
   );
   registry.observe(
     "gauge",
     "quorate_witness_available",
     "1 if the voters can read and write their object of the witness. Only with a witness.",
-    witnessGauge(
+    createWitnessGauge(
       ({ state, failure }) => failure === undefined && ["open", "changing", "claimed"].includes(state),
     ),
   );

@@ -28,7 +28,9 @@ export interface RoundTripProberDependencies {
 }
 
 interface PeerProbeStats {
+  /** The histogram of the round-trip times to the peer, in seconds. */
   readonly seconds: Histogram;
+  /** The total number of failed probes. */
   failures: number;
   /** How many probes in a row have failed since the peer's last response. */
   consecutiveFailures: number;
@@ -42,10 +44,7 @@ interface PeerProbeStats {
  * machine is busy.
  */
 const MISSES_UNTIL_UNREACHABLE = 2;
-/**
- * How many round-trip times are kept per peer. The shortest of them approximates the network's latency,
- * without any pause of a process.
- */
+/** How many round-trip times are kept per peer. The shortest of them is the best estimate of the network's latency, because it is the least likely to include a pause of either process. */
 const RECENT_ROUND_TRIP_COUNT = 3;
 
 /**
@@ -54,7 +53,7 @@ const RECENT_ROUND_TRIP_COUNT = 3;
  */
 export class RoundTripProber implements Disposable {
   /** The probe results, by the member's id in hexadecimal. */
-  readonly #peers = new Map<string, PeerProbeStats>();
+  readonly #statsByPeerId = new Map<string, PeerProbeStats>();
   #registry: MetricRegistry | undefined;
   readonly #timer: Timer;
 
@@ -73,25 +72,25 @@ export class RoundTripProber implements Disposable {
   /** The other members that have been probed, each with whether it answered the last probe. */
   get members(): readonly { readonly id: string; readonly name: string; readonly isResponsive: boolean }[] {
     return this.dependencies.members().flatMap(({ id, name = "" }) => {
-      const peer = this.#peers.get(id.toString(16));
-      return peer === undefined ? [] : [{ id: id.toString(16), name, isResponsive: isPeerResponsive(peer) }];
+      const peerStats = this.#statsByPeerId.get(id.toString(16));
+      return peerStats === undefined ? [] : [{ id: id.toString(16), name, isResponsive: isPeerResponsive(peerStats) }];
     });
   }
 
   /** The ids of the current members that this member can't reach. */
   get unreachableIds(): string[] {
     return this.members
-      .filter(({ id }) => this.#peers.get(id)!.consecutiveFailures >= MISSES_UNTIL_UNREACHABLE)
+      .filter(({ id }) => this.#statsByPeerId.get(id)!.consecutiveFailures >= MISSES_UNTIL_UNREACHABLE)
       .map(({ id }) => id);
   }
 
   /** The shortest recent round-trip time to each responsive member, in milliseconds. */
   get roundTripMsByPeer(): Record<string, number> {
-    return Object.fromEntries(this.responsiveIds.map((id) => [id, minOf(this.#peers.get(id)!.recentMs)]));
+    return Object.fromEntries(this.responsiveIds.map((id) => [id, minOf(this.#statsByPeerId.get(id)!.recentMs)]));
   }
 
   failuresTo(peerId: string): number {
-    return this.#peers.get(peerId)?.failures ?? 0;
+    return this.#statsByPeerId.get(peerId)?.failures ?? 0;
   }
 
   /**
@@ -114,40 +113,39 @@ export class RoundTripProber implements Disposable {
   #probe(member: MemberId): void {
     const { transport, subjects, clock } = this.dependencies;
     const { everyMs, responseTimeoutMs: timeoutMs } = this.options;
-    const peer = this.#getOrCreateStats(member.toString(16));
+    const peerStats = this.#getOrCreateStats(member.toString(16));
     const probedAt = clock.now();
-    if (isPeerResponsive(peer) && probedAt - peer.probedAt < everyMs) return;
-    peer.probedAt = probedAt;
-    // The broker's permissions let raft-nodes send each other maintenance requests. An empty request is
-    // refused at once, and that response is enough for a probe.
+    if (isPeerResponsive(peerStats) && probedAt - peerStats.probedAt < everyMs) return;
+    peerStats.probedAt = probedAt;
+    // The probe is an empty maintenance request, because the broker's permissions let raft-nodes send each other maintenance requests. The peer refuses an empty request at once, and the refusal serves as the probe's response.
     transport.request(subjects.node(member, "maintenance"), new Uint8Array(0), { timeoutMs }, ({ kind }) => {
-      peer.consecutiveFailures = kind === "answer" ? 0 : peer.consecutiveFailures + 1;
-      if (peer.consecutiveFailures > 0) return void (peer.failures += 1);
+      peerStats.consecutiveFailures = kind === "answer" ? 0 : peerStats.consecutiveFailures + 1;
+      if (peerStats.consecutiveFailures > 0) return void (peerStats.failures += 1);
       const tookMs = clock.now() - probedAt;
-      peer.seconds.observe(tookMs / 1000);
-      peer.recentMs = [...peer.recentMs, tookMs].slice(-RECENT_ROUND_TRIP_COUNT);
+      peerStats.seconds.observe(tookMs / 1000);
+      peerStats.recentMs = [...peerStats.recentMs, tookMs].slice(-RECENT_ROUND_TRIP_COUNT);
     });
   }
 
   #getOrCreateStats(id: string): PeerProbeStats {
-    let peer = this.#peers.get(id);
-    if (peer === undefined) {
-      peer = {
+    let peerStats = this.#statsByPeerId.get(id);
+    if (peerStats === undefined) {
+      peerStats = {
         seconds: new Histogram(ROUND_TRIP_BUCKETS_SECONDS),
         failures: 0,
         consecutiveFailures: 0,
         recentMs: [],
         probedAt: -Infinity,
       };
-      this.#peers.set(id, peer);
+      this.#statsByPeerId.set(id, peerStats);
       this.#registry?.registerHistogram(
         "etcd_network_peer_round_trip_time_seconds",
         "Round-trip time to another member.",
-        peer.seconds,
+        peerStats.seconds,
         { To: id },
       );
     }
-    return peer;
+    return peerStats;
   }
 }
 

@@ -12,7 +12,7 @@ const IDLE_TIMEOUT_MS = 60_000;
 /** A sentinel part, which tells a gateway that this member no longer has the response. */
 const LOST_PART = { totalBytes: 0, content: EMPTY_BYTES };
 
-/** The pseudo part index of a request that asks only for the response's size. */
+/** A special part index, which marks a request that asks only for the response's size. */
 const SIZE_ONLY_INDEX = -1;
 
 type SendPart = (bytes: Uint8Array) => void;
@@ -22,9 +22,11 @@ interface LargeResponse {
    * The parts that are encoded so far. A part is replaced by `undefined` once the gateway has received it.
    */
   readonly parts: (Uint8Array | undefined)[];
+  /** The size of all parts together; 0 until it is known. */
   totalBytes: number;
   /** The number of parts that the applier was asked for. */
   wantedParts: number;
+  /** True once the applier will send no more parts. */
   complete: boolean;
   /** The index of the first part that the gateway still needs. */
   neededFrom: number;
@@ -53,8 +55,8 @@ export class LargeResponses {
   }
 
   handleReport({ id, parts, totalBytes, complete }: ResponsePartsReport): void {
-    const isOpeningReport = totalBytes === 0 && parts.length === 0 && !complete;
-    const response = this.#responses.get(id) ?? (isOpeningReport ? this.#open(id) : undefined);
+    const announcesNewResponse = totalBytes === 0 && parts.length === 0 && !complete;
+    const response = this.#responses.get(id) ?? (announcesNewResponse ? this.#open(id) : undefined);
     if (response === undefined) return; // the gateway no longer needs this response
     pushAll(response.parts, parts);
     response.totalBytes = totalBytes;
@@ -150,8 +152,7 @@ function isReady({ parts, totalBytes, complete }: LargeResponse, index: number):
 function encodePart({ parts, totalBytes }: LargeResponse, index: number): Uint8Array {
   const content = index === SIZE_ONLY_INDEX ? EMPTY_BYTES : parts[index];
   if (content !== undefined) return encodeResponsePart({ totalBytes, content });
-  // A response above `RESPONSE_BYTES_MAX` has no parts. The gateway gets its size, which explains the
-  // failure.
+  // A response above `RESPONSE_BYTES_MAX` has no parts. Send its size anyway, so that the gateway can tell that the response was too large.
   return encodeResponsePart(
     totalBytes > RESPONSE_BYTES_MAX && index === 0 ? { ...LOST_PART, totalBytes } : LOST_PART,
   );

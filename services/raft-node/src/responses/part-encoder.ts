@@ -42,6 +42,7 @@ export interface PartEncoderDependencies {
 
 interface OpenResponse {
   readonly id: bigint;
+  /** The generator that yields the encoded parts of the response. */
   readonly parts: ResponseParts;
   /**
    * The oldest revision that this response reads from the store. Infinity if all its key-values are already
@@ -57,21 +58,17 @@ interface OpenResponse {
   /** Until this time the physical compaction must keep `revision` for this response. */
   pinnedUntil: number;
   totalBytes: number;
+  /** The number of parts that are encoded so far. */
   encodedParts: number;
+  /** The number of parts that the gateway has requested so far. */
   wantedParts: number;
+  /** True if the gateway has asked for the total size of the response. */
   wantsSize: boolean;
 }
 
-/**
- * How long a large response may delay the physical compaction of the revision that it reads. `idle` counts
- * from the last request for a new part, and `all` from the opening of the response. After either limit, a
- * compaction may abort the response.
- */
+/** How long a large response may delay the physical compaction of the revision that it reads. `idle` is the limit since the last request for a new part. `all` is the limit since the response was opened. After either limit, a compaction may abort the response. */
 export const RESPONSE_PIN_MS = { idle: 60_000, all: 300_000 };
-/**
- * How long a new large response delays compaction while no gateway has requested a part of it. A gateway
- * acknowledges the response's header within a second, so after this timeout the header was probably lost.
- */
+/** How long a new large response delays compaction before the gateway's first request for it. The gateway first gets only the response's header, and acknowledges it within a second. So after this timeout the header was probably lost. */
 const FIRST_REQUEST_TIMEOUT_MS = 3000;
 /** A lease's keys are sent in parts if together they are larger than this. */
 const INLINE_KEYS_BYTES_MAX = 256 * 1024;
@@ -80,12 +77,13 @@ const INLINE_KEYS_BYTES_MAX = 256 * 1024;
  * from freeing memory and files.
  */
 export const SCAN_MS_MAX = 300_000;
+/** The `revision` of a response that reads no history from the store, and so delays no compaction. */
 const NO_REVISION = Infinity as Revision;
 /**
  * The maximum number of `next()` calls on a response's generator in one encoding step. A step takes a few
  * milliseconds.
  */
-const RESUMES_PER_STEP = 4;
+const GENERATOR_CALLS_PER_STEP = 4;
 const STEP_PAUSE_MS = 1;
 
 /**
@@ -95,12 +93,13 @@ const STEP_PAUSE_MS = 1;
 export class PartEncoder {
   #nextId: bigint;
   readonly #openResponses = new Map<bigint, OpenResponse>();
-  /** The responses of which a gateway has requested a part. They share the memory budget for sorting. */
+  /** The responses for which a gateway has requested at least one part. They share the memory budget for sorting. */
   readonly #startedResponses = new Set<OpenResponse>();
   /** The responses that have more parts to encode, in round-robin order. */
   readonly #responsesToEncode = new Set<OpenResponse>();
-  /** Callbacks that abort the responses which keep scans of the state open. */
+  /** One abort callback for each response that holds an open RocksDB scan. */
   readonly #scanAborts = new Set<() => void>();
+  /** Reads the key-values of a large range from the store when its parts are encoded. */
   readonly #rangeReader: UnreadRangeReader;
   #bufferedBytes = 0;
   #isStepScheduled = false;
@@ -157,8 +156,7 @@ export class PartEncoder {
       return { ok: true, bytes: parts.length === 1 ? parts[0]! : Buffer.concat(parts) };
     }
     const parts: ResponseParts = this.#scanLeaseKeys(lease, () => void parts.return());
-    // The empty header must be a new array, because its buffer is transferred to another thread. The shared
-    // buffer of `EMPTY_BYTES` could be transferred only once.
+    // The result's `bytes` must be a new empty array, because its buffer is transferred to another thread. The shared buffer of `EMPTY_BYTES` could be transferred only once.
     return { ok: true, bytes: new Uint8Array(0), large: this.#registerResponse(parts, NO_REVISION) };
   }
 
@@ -205,8 +203,7 @@ export class PartEncoder {
       wantedParts: 0,
       wantsSize: false,
     });
-    // Reported before the result, so that `LargeResponses` knows the response when the gateway asks for its
-    // first part.
+    // Announce the response before its header goes to the gateway. `LargeResponses` on the main thread then knows the response when the gateway asks for its first part.
     reports.tell({ kind: "answer-parts", id, parts: [], totalBytes: 0, complete: false });
     return id;
   }
@@ -216,11 +213,11 @@ export class PartEncoder {
     if (response === undefined) return;
     if (wantedParts === undefined) return this.#close(response);
     const { idle: idlePinMs, all: totalPinMs } = RESPONSE_PIN_MS;
-    const progressedAt =
+    const lastProgressAt =
       wantedParts > response.wantedParts ? this.dependencies.clock.now() : response.openedAt;
     response.pinnedUntil = Math.min(
       response.openedAt + totalPinMs,
-      Math.max(response.pinnedUntil, progressedAt + idlePinMs),
+      Math.max(response.pinnedUntil, lastProgressAt + idlePinMs),
     );
     response.wantedParts = wantedParts;
     response.wantsSize ||= wantsSize === true;
@@ -258,7 +255,7 @@ export class PartEncoder {
     this.#isStepScheduled = false;
     const [response] = this.#responsesToEncode;
     if (response === undefined || this.#isPaused) return;
-    // Start the timer before the work, so that the pause overlaps it and a single response isn't slowed down.
+    // Start the timer for the next step before encoding. The pause then runs during the work, so it doesn't slow down a response that is encoded alone.
     this.#scheduleStep();
     this.#responsesToEncode.delete(response);
     const parts: Uint8Array[] = [];
@@ -279,7 +276,7 @@ export class PartEncoder {
     const { state, reports } = this.dependencies;
     if (!state.stateMachine.hasRowsAt(response.revision)) return true;
     try {
-      for (let resumesLeft = RESUMES_PER_STEP; resumesLeft > 0 && needsEncoding(response); resumesLeft -= 1) {
+      for (let resumesLeft = GENERATOR_CALLS_PER_STEP; resumesLeft > 0 && needsEncoding(response); resumesLeft -= 1) {
         const { done, value } = response.parts.next();
         if (done === true) return true;
         if (typeof value === "number") response.totalBytes = value;

@@ -19,14 +19,11 @@ import type { ApplierMessage, ApplierReport } from "../messages/applier-messages
 import { internalFailure, TIMED_OUT_RESULT } from "../messages/node-responses";
 
 export interface ReadExecutorOptions {
-  /**
-   * The limits for the ranges of one ReadRequest: the size of the responses, and the number of rows that are
-   * read or counted. The limits keep reads from delaying the applier. A larger range is read in several
-   * slices.
-   */
+  /** The maximum total size of the range results for one ReadRequest. This limit and `sliceRowsMax` keep reads from delaying the applier. A larger range is read in several slices. */
   readonly sliceBytesMax: number;
+  /** The maximum number of rows that the ranges of one ReadRequest may read or count. */
   readonly sliceRowsMax: number;
-  /** Replaces `sliceBytesMax` for requests whose slices the gateway only concatenates. */
+  /** A higher limit than `sliceBytesMax`. It applies if the gateway only concatenates the slices of the range. */
   readonly largeSliceBytesMax: number;
 }
 
@@ -57,6 +54,7 @@ interface PendingRead {
   deadline?: number;
 }
 
+/** A read request that is being executed. */
 interface ReadJob {
   readonly pending: PendingRead;
   readonly context: ResponseContext;
@@ -64,6 +62,7 @@ interface ReadJob {
   readonly index: number;
 }
 
+/** The outcome of a read that needs further steps. Its `run` performs these steps. */
 type UnfinishedOutcome = Extract<ReadOutcome, { readonly run: unknown }>;
 
 /** A sorted range or a transaction that takes several steps. */
@@ -76,18 +75,12 @@ interface SteppedRead extends ReadJob {
  * Further multi-step reads wait.
  */
 const STEPPED_READS_MAX = 4;
-/**
- * If a long request has at most this many reads, the row budget is divided so that each read gets a minimum
- * share.
- */
+/** A request that the gateway has marked as long may contain several reads. If it has at most this many, each read is guaranteed an equal share of the request's row limit. */
 const ROW_SHARING_READS_MAX = 8;
-/**
- * After a short read or an applied entry, the executor assumes for this many scheduling turns that long reads
- * compete with other work.
- */
+/** For this many scheduling turns after a short read or an applied entry, the executor counts as contended. It then gives long reads smaller slices, so that they delay other work less. */
 const CONTENDED_TURNS = 16;
-/** The fraction of one request's row limit that a step may read. */
-const STEP_FRACTION = 1 / 4;
+/** One step of a multi-step read may read this fraction of the row limit of a request (`sliceRowsMax`). */
+const ROW_LIMIT_FRACTION_PER_STEP = 1 / 4;
 /** The pause between two turns, in which the applier handles other messages. */
 const TURN_PAUSE_MS = 1;
 /**
@@ -119,9 +112,9 @@ export class ReadExecutor {
   /** The budget that long reads have used in this turn, as a fraction of the limits for one request. */
   #spentBudgetFraction = 0;
   /** Whether a short read was served since the last turn. */
-  #hasShortReads = false;
+  #hasServedShortRead = false;
   /** The applied index at the last turn. If it has changed, entries were applied since. */
-  #indexAtLastTurn = 0;
+  #appliedIndexAtLastTurn = 0;
   /**
    * Counts down the turns since the last short read or applied entry. Above 0, long reads compete with other
    * work.
@@ -129,6 +122,7 @@ export class ReadExecutor {
   #contendedTurnsLeft = 0;
   #isTurnScheduled = false;
   #isPaused = false;
+  /** Tracks which jobs of the work queues were offered to workers. */
   readonly #jobOffers = new JobOffers();
 
   constructor(
@@ -139,11 +133,11 @@ export class ReadExecutor {
   respond(message: ReadMessage): void {
     const pendingRead = { message, request: decodeReadRequest(message.request) };
     if (pendingRead.request.length === undefined) {
-      this.#hasShortReads = true;
+      this.#hasServedShortRead = true;
       return void this.#execute(pendingRead);
     }
     this.#scheduleTurn();
-    if (this.#queue.size > 0 || this.#spentBudgetFraction >= STEP_FRACTION) this.#queue.push(pendingRead);
+    if (this.#queue.size > 0 || this.#spentBudgetFraction >= ROW_LIMIT_FRACTION_PER_STEP) this.#queue.push(pendingRead);
     else this.#spentBudgetFraction += this.#execute(pendingRead);
   }
 
@@ -175,12 +169,11 @@ export class ReadExecutor {
     const context = { answerAs, raftTerm: pendingRead.message.raftTerm };
     const { sliceBytesMax, largeSliceBytesMax, sliceRowsMax } = this.options;
     const byteLimit = takesLarge ? largeSliceBytesMax : sliceBytesMax;
-    // Smaller slices need more requests. That cost is accepted only if long reads fill every turn while other
-    // work is waiting.
+    // Use smaller slices only if long reads are queued while other work competes with them. Smaller slices are costly, because a range then needs more requests.
     const isContended = length === "long" && this.#queue.size > 0 && this.#contendedTurnsLeft > 0;
     const rowLimit = length === "steps" || isContended ? this.#rowsPerStep : sliceRowsMax;
-    const budget: RangeBudget = { bytes: byteLimit, rows: rowLimit };
-    const job = { pending: pendingRead, context, index: this.dependencies.state.stateMachine.position.index };
+    const remainingBudget: RangeBudget = { bytes: byteLimit, rows: rowLimit };
+    const readJob = { pending: pendingRead, context, index: this.dependencies.state.stateMachine.position.index };
     const results: (Result | RangeResult)[] = [];
     // If the request has only a few long reads, each read is guaranteed some rows. Otherwise the gateway
     // might resend the last read again and again without progress.
@@ -188,20 +181,20 @@ export class ReadExecutor {
       length === "long" && reads.length <= ROW_SHARING_READS_MAX
         ? Math.floor(rowLimit / reads.length)
         : -Infinity;
-    let addedRows = 0;
+    let extraRowsGranted = 0;
     for (const read of reads) {
-      addedRows += Math.max(0, rowsPerReadMin - budget.rows);
-      budget.rows = Math.max(budget.rows, rowsPerReadMin);
-      const result = this.#read(read, job, budget);
-      if (result === undefined) return STEP_FRACTION;
+      extraRowsGranted += Math.max(0, rowsPerReadMin - remainingBudget.rows);
+      remainingBudget.rows = Math.max(remainingBudget.rows, rowsPerReadMin);
+      const result = this.#read(read, readJob, remainingBudget);
+      if (result === undefined) return ROW_LIMIT_FRACTION_PER_STEP;
       results.push(result);
     }
-    this.#reportResults(job, results);
-    return (rowLimit + addedRows - budget.rows) / sliceRowsMax + (byteLimit - budget.bytes) / sliceBytesMax;
+    this.#reportResults(readJob, results);
+    return (rowLimit + extraRowsGranted - remainingBudget.rows) / sliceRowsMax + (byteLimit - remainingBudget.bytes) / sliceBytesMax;
   }
 
   get #rowsPerStep(): number {
-    return Math.ceil(this.options.sliceRowsMax * STEP_FRACTION);
+    return Math.ceil(this.options.sliceRowsMax * ROW_LIMIT_FRACTION_PER_STEP);
   }
 
   /**
@@ -213,8 +206,7 @@ export class ReadExecutor {
   #read(read: RawRead, job: ReadJob, budget: RangeBudget): Result | RangeResult | undefined {
     try {
       const command = decodeRead(read);
-      // A single-key lookup is cheaper than a repeated request for it, so it runs even if ranges have used up
-      // the row budget.
+      // A single-key lookup runs even if ranges have used up the row budget. The lookup costs less than another request from the gateway would.
       if (budget.rows <= 0 && command.kind === "slice" && isSingleKey(command.request)) budget.rows = 1;
       const { stateMachine } = this.dependencies.state;
       const { reads, length, inParts } = job.pending.request;
@@ -229,8 +221,7 @@ export class ReadExecutor {
       // response, and the gateway requests it again.
       outcome.run[Symbol.dispose]();
       if (outcome.kind === "sorted-range") return this.#read(read, job, { bytes: 0, rows: 0 });
-      // A transaction of single keys arrives as a short read. The gateway doesn't resend short reads, so this
-      // one is run without a row limit.
+      // A transaction that reads only single keys is sent as a short read, and the gateway doesn't resend short reads. So such a transaction can't be deferred, and is run without a row limit.
       return length === "long"
         ? DEFERRED_RESULT
         : this.#read(read, job, { bytes: this.options.sliceBytesMax, rows: Infinity });
@@ -243,6 +234,7 @@ export class ReadExecutor {
     }
   }
 
+  /** If the read asks for jobs of a work queue, picks the jobs to offer to the worker. Returns `undefined` for any other read. */
   #readOfferedJobs(command: ReadCommand, bytes: Uint8Array, budget: RangeBudget): ReadOutcome | undefined {
     if (command.kind !== "slice") return undefined;
     const { state, clock } = this.dependencies;
@@ -281,15 +273,15 @@ export class ReadExecutor {
     if (this.#isPaused) return;
     const { index } = this.dependencies.state.stateMachine.position;
     this.#contendedTurnsLeft =
-      this.#hasShortReads || index !== this.#indexAtLastTurn ? CONTENDED_TURNS : this.#contendedTurnsLeft - 1;
-    this.#hasShortReads = false;
-    this.#indexAtLastTurn = index;
+      this.#hasServedShortRead || index !== this.#appliedIndexAtLastTurn ? CONTENDED_TURNS : this.#contendedTurnsLeft - 1;
+    this.#hasServedShortRead = false;
+    this.#appliedIndexAtLastTurn = index;
     if (this.#activeSteppedReadCount < STEPPED_READS_MAX && this.#waitingSteppedReads.size > 0)
       this.#queue.push(this.#waitingSteppedReads.shift()!);
     if (this.#queue.size === 0) return;
-    // Start the timer before the work, so that the pause overlaps it and a single client isn't slowed down.
+    // Start the timer for the next turn before reading. The pause then runs during the work, so it doesn't slow down a client that reads alone.
     this.#scheduleTurn();
-    while (this.#spentBudgetFraction < STEP_FRACTION) {
+    while (this.#spentBudgetFraction < ROW_LIMIT_FRACTION_PER_STEP) {
       const queuedRead = this.#queue.shift();
       if (queuedRead === undefined) return;
       try {
@@ -310,7 +302,7 @@ export class ReadExecutor {
       this.#activeSteppedReadCount -= 1;
       this.#reportResults(read, [result]);
     }
-    return STEP_FRACTION;
+    return ROW_LIMIT_FRACTION_PER_STEP;
   }
 
   #runStep({ unfinished, context }: SteppedRead): Result | RangeResult | undefined {

@@ -22,13 +22,10 @@ export interface ReaderDependencies {
   readonly clock: Clock;
 }
 
-/**
- * The maximum number of attempts at a read. The reader thread retries a read if entries were applied while it
- * was reading. If that happens this often, the applier is making progress and can answer the read itself.
- */
+/** The maximum number of attempts at a read. The reader thread retries a read if entries were applied while it was reading. If all attempts fail that way, the applier is not stalled, and can answer the read itself. */
 const ATTEMPTS_MAX = 3;
 /** The reader's state machine has no cache, because it is created again for each read. */
-const WITHOUT_CACHE = { cacheBytesMax: 0, storedBytes: 0 };
+const NO_CACHE_OPTIONS = { cacheBytesMax: 0, storedBytes: 0 };
 
 /**
  * Runs in the reader thread, and answers reads while the applier is busy with a large entry. It reads the
@@ -62,11 +59,10 @@ export class ReaderActor implements Actor<ReaderMessage> {
 
   #respond(view: StateView, message: ReaderMessage, readsLeases: boolean): ReaderReport | undefined {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
-      const stateMachine = new StateMachine(WITHOUT_CACHE, { view });
+      const stateMachine = new StateMachine(NO_CACHE_OPTIONS, { view });
       const { index } = stateMachine.position;
       if (index < message.minIndex) return undefined;
-      // Leases have no history, so they can't be read while an entry that takes several steps is partly
-      // applied.
+      // A large entry is applied in several steps. Leases can't be read between these steps, because they have no history from which to read the earlier state.
       if (stateMachine.isUnfinished && readsLeases) return undefined;
       const reports: (ReaderReport | ResponseFailedReport)[] = [];
       const executor = new ReadExecutor(this.options, {
@@ -76,10 +72,8 @@ export class ReaderActor implements Actor<ReaderMessage> {
         clock: this.dependencies.clock,
       });
       executor.respond(message);
-      executor.pause(); // the applier answers a sorted range that takes several steps
-      // The storage engine shows the newest version of each row, so the rows are consistent only if nothing
-      // was applied during the read. The marker of a partly applied entry is checked before the applied
-      // index, because the write batch that removes the marker also advances the index.
+      executor.pause(); // Abandon a sorted range that needs several steps. The applier answers such a read.
+      // The reader has no snapshot: it sees the newest version of each row. So its result is consistent only if nothing was applied during the read. Check the flag for a partly applied entry first, and the applied index second, because the write batch that clears the flag also advances the index.
       if (isUnfinished(view) !== stateMachine.isUnfinished || loadPosition(view).index !== index) continue;
       const [report] = reports;
       return report?.kind === "read-answer" ? report : undefined;

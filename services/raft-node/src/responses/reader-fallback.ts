@@ -9,16 +9,9 @@ export interface ReaderFallbackDependencies {
   readonly scheduler: Scheduler;
 }
 
-/**
- * How long the applier may be unresponsive, while it applies or syncs entries, before its reads also go to
- * the reader thread.
- */
+/** While the applier applies or syncs entries: how long it may be silent before waiting reads are also sent to the reader thread. */
 export const APPLYING_STALL_MS = 20;
-/**
- * How long the applier may be unresponsive, while it has no entries to apply, before its reads also go to the
- * reader thread. This limit is longer, because the applier is then usually reading, and a second thread would
- * only repeat its work.
- */
+/** While the applier has no entries to apply: how long it may be silent before waiting reads are also sent to the reader thread. This limit is longer than `APPLYING_STALL_MS`, because the applier is then usually busy with reads. A second thread would only repeat that work. */
 export const READING_STALL_MS = 100;
 
 /**
@@ -28,12 +21,12 @@ export const READING_STALL_MS = 100;
 export class ReaderFallback implements ActorRef<ApplierMessage> {
   /** The unanswered reads that were sent to the applier but not to the reader thread, oldest first. */
   readonly #unansweredReads = new Map<number, { readonly message: ReaderMessage; readonly since: number }>();
-  #lastReportAt = -Infinity;
+  #lastApplierReportAt = -Infinity;
   #isStallCheckScheduled = false;
   /** The index of the last entry that was sent to the applier. */
   #lastSentIndex = 0;
   #appliedIndex = 0;
-  #isSyncing = false;
+  #isApplierSyncing = false;
   /**
    * True if the applier was busy with entries for too long, and has reported nothing since. Further reads go
    * straight to the reader.
@@ -58,7 +51,7 @@ export class ReaderFallback implements ActorRef<ApplierMessage> {
 
   /** Must be called for each report of the applier. */
   onApplierReport(report: ApplierReport): void {
-    this.#lastReportAt = this.dependencies.clock.now();
+    this.#lastApplierReportAt = this.dependencies.clock.now();
     this.#isStalled = false;
     this.#trackReport(report);
   }
@@ -71,10 +64,10 @@ export class ReaderFallback implements ActorRef<ApplierMessage> {
         return void this.#unansweredReads.delete(report.id);
       case "applied":
         this.#appliedIndex = report.position.index;
-        this.#isSyncing = report.isSyncing;
+        this.#isApplierSyncing = report.isSyncing;
         return;
       case "applied-durably":
-        this.#isSyncing = false;
+        this.#isApplierSyncing = false;
         return;
       default:
     }
@@ -91,11 +84,11 @@ export class ReaderFallback implements ActorRef<ApplierMessage> {
 
   #checkForStall(): void {
     this.#isStallCheckScheduled = false;
-    const isApplying = this.#isSyncing || this.#lastSentIndex > this.#appliedIndex;
+    const isApplying = this.#isApplierSyncing || this.#lastSentIndex > this.#appliedIndex;
     const stallCutoffTime =
       this.dependencies.clock.now() - (isApplying ? APPLYING_STALL_MS : READING_STALL_MS);
     for (const [id, { message, since }] of this.#unansweredReads) {
-      const msUntilStalled = Math.max(since, this.#lastReportAt) - stallCutoffTime;
+      const msUntilStalled = Math.max(since, this.#lastApplierReportAt) - stallCutoffTime;
       if (msUntilStalled > 0)
         return this.#scheduleStallCheck(Math.min(Math.ceil(msUntilStalled), APPLYING_STALL_MS));
       this.#isStalled = isApplying;

@@ -19,7 +19,7 @@ export class ResponseBufferPool {
   /** The free buffers. The most recently returned one is last. */
   #freeBuffers: ArrayBuffer[] = [];
   #pooledBytes = 0;
-  #wasUsedInInterval = false;
+  #wasReusedSinceLastCleanup = false;
   #isCleanupScheduled = false;
 
   constructor(
@@ -31,28 +31,27 @@ export class ResponseBufferPool {
    * Returns uninitialized memory of the given size, which the caller owns. The underlying `ArrayBuffer` may
    * be larger.
    */
-  readonly take = (bytes: number): Uint8Array => {
-    if (bytes < REUSED_BYTES_MIN) return Buffer.allocUnsafeSlow(bytes);
-    // Take the smallest buffer that fits, because a gateway keeps a range result in its original buffer only
-    // if the result fills that buffer.
+  readonly take = (sizeBytes: number): Uint8Array => {
+    if (sizeBytes < REUSED_BYTES_MIN) return Buffer.allocUnsafeSlow(sizeBytes);
+    // Take the smallest buffer that fits. A gateway can keep a range result in its buffer without copying it only if the result fills that buffer.
     const bestFitBytes = this.#freeBuffers.reduce(
-      (smallestFit, { byteLength }) => (byteLength < bytes ? smallestFit : Math.min(smallestFit, byteLength)),
+      (smallestFit, { byteLength }) => (byteLength < sizeBytes ? smallestFit : Math.min(smallestFit, byteLength)),
       Infinity,
     );
     const index = this.#freeBuffers.findLastIndex(({ byteLength }) => byteLength === bestFitBytes);
     if (index < 0)
       return Buffer.allocUnsafeSlow(
-        Math.ceil(bytes / SIZE_GRANULARITY_BYTES) * SIZE_GRANULARITY_BYTES,
-      ).subarray(0, bytes);
-    const [memory] = this.#freeBuffers.splice(index, 1);
-    this.#pooledBytes -= memory!.byteLength;
-    this.#wasUsedInInterval = true;
-    return new Uint8Array(memory!, 0, bytes);
+        Math.ceil(sizeBytes / SIZE_GRANULARITY_BYTES) * SIZE_GRANULARITY_BYTES,
+      ).subarray(0, sizeBytes);
+    const [reusedBuffer] = this.#freeBuffers.splice(index, 1);
+    this.#pooledBytes -= reusedBuffer!.byteLength;
+    this.#wasReusedSinceLastCleanup = true;
+    return new Uint8Array(reusedBuffer!, 0, sizeBytes);
   };
 
-  release(memory: ArrayBuffer): void {
-    this.#freeBuffers.push(memory);
-    this.#pooledBytes += memory.byteLength;
+  release(returnedBuffer: ArrayBuffer): void {
+    this.#freeBuffers.push(returnedBuffer);
+    this.#pooledBytes += returnedBuffer.byteLength;
     while (this.#pooledBytes > this.pooledBytesMax) {
       const oldest = this.#freeBuffers.shift()!;
       this.#pooledBytes -= oldest.byteLength;
@@ -64,10 +63,10 @@ export class ResponseBufferPool {
   #scheduleCleanup(): void {
     if (this.#isCleanupScheduled) return;
     this.#isCleanupScheduled = true;
-    this.#wasUsedInInterval = false;
+    this.#wasReusedSinceLastCleanup = false;
     this.dependencies.clock.setTimer(IDLE_CLEANUP_INTERVAL_MS, () => {
       this.#isCleanupScheduled = false;
-      if (this.#wasUsedInInterval) return this.#scheduleCleanup();
+      if (this.#wasReusedSinceLastCleanup) return this.#scheduleCleanup();
       this.#freeBuffers = [];
       this.#pooledBytes = 0;
     });

@@ -6,6 +6,7 @@ export const SEQUENCES_MAX = 8192;
 /** The maximum number of senders that are remembered. The least recently seen sender is evicted first. */
 export const SENDERS_MAX = 1024;
 
+/** The sequence numbers of one sender's messages that have been delivered. */
 interface SenderWindow {
   /** All sequence numbers below this value count as delivered. */
   floor: number;
@@ -13,13 +14,9 @@ interface SenderWindow {
 }
 
 /**
- * Detects messages that the broker delivers twice, however late. A duplicate proposal would overwrite a newer
- * value with an old one. Refused requests count as delivered too, because the sender retries them under a new
- * sequence number.
+ * Detects messages that the broker delivers twice, however late. A duplicate proposal would overwrite a newer value with an old one. Refused requests count as delivered too, because the sender retries them under a new sequence number.
  *
- * A restart forgets all sequence numbers. This is safe, because the member can lead again only in a later
- * term. The member refuses requests for earlier terms with "restarted", since it may have accepted them
- * before the restart.
+ * A restart forgets all sequence numbers. This is safe, because each proposal names its term, and a restarted member can lead only in a later term. The member refuses proposals for earlier terms with the reason "restarted", since it may have accepted them before the restart.
  */
 export class DeliveryWindow {
   readonly #senders = new Map<bigint, SenderWindow>();
@@ -30,10 +27,10 @@ export class DeliveryWindow {
    * @returns `false` if this sequence number of the sender was delivered before.
    */
   recordDelivery(sender: bigint, sequence: number): boolean {
-    const window = this.#getOrCreateWindow(sender);
-    if (sequence < window.floor || window.delivered.has(sequence)) return false;
-    window.delivered.add(sequence);
-    if (window.delivered.size > SEQUENCES_MAX) this.#raiseFloor(window);
+    const senderWindow = this.#getOrCreateWindow(sender);
+    if (sequence < senderWindow.floor || senderWindow.delivered.has(sequence)) return false;
+    senderWindow.delivered.add(sequence);
+    if (senderWindow.delivered.size > SEQUENCES_MAX) this.#raiseFloor(senderWindow);
     return true;
   }
 
@@ -56,18 +53,16 @@ export class DeliveryWindow {
       const [leastRecentSender] = this.#senders.keys();
       this.#senders.delete(leastRecentSender!);
     }
-    const window: SenderWindow = { floor: 0, delivered: new Set() };
-    this.#senders.set(sender, window);
-    return window;
+    const senderWindow: SenderWindow = { floor: 0, delivered: new Set() };
+    this.#senders.set(sender, senderWindow);
+    return senderWindow;
   }
 
-  /**
-   * Forgets the older half of a sender's sequence numbers in one go, so that the numbers are rarely sorted.
-   */
-  #raiseFloor(window: SenderWindow): void {
-    const newerHalf = [...window.delivered].sort((a, b) => a - b).slice(SEQUENCES_MAX / 2);
-    window.floor = newerHalf[0]!;
-    window.delivered.clear();
-    for (const sequence of newerHalf) window.delivered.add(sequence);
+  /** Forgets the older half of a sender's sequence numbers. Dropping so many at once means that the costly sort is rarely needed. */
+  #raiseFloor(senderWindow: SenderWindow): void {
+    const newerHalf = [...senderWindow.delivered].sort((a, b) => a - b).slice(SEQUENCES_MAX / 2);
+    senderWindow.floor = newerHalf[0]!;
+    senderWindow.delivered.clear();
+    for (const sequence of newerHalf) senderWindow.delivered.add(sequence);
   }
 }

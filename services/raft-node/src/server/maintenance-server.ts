@@ -27,6 +27,7 @@ export function createMaintenanceServer(
     readonly subjects: Subjects;
     readonly applier: ActorRef<ApplierMessage>;
     readonly view: () => NodeView;
+    /** Answers another member's query for this member's timeline of cluster events. Both are JSON. */
     readonly timeline: { respond(json: string): string } | undefined;
   },
 ): RelayServer {

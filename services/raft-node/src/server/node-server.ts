@@ -58,14 +58,16 @@ export interface NodeServerDependencies {
   readonly lessor: Pick<LeaseKeeper, "handle">;
   readonly tracer: Tracer;
   readonly clock: Clock;
+  /** The histograms of the time that requests wait in each step. */
   readonly waits: WaitHistograms;
+  /** Returns the facts about this machine for the status reports, such as memory and disk space. */
   readonly machine: () => StatusReports["machine"];
   readonly status: () => NodeStatus;
   /** Called with each status report of the active backup agent, as JSON. */
   readonly backupsReported?: ((json: string) => void) | undefined;
-  /** Answers a `BackupMemoryQuery` with a `MemberBackupMemory`, both in JSON. */
+  /** Answers a backup agent's `BackupMemoryQuery` with what this member remembers about backups (`MemberBackupMemory`). Both are JSON. */
   readonly backupMemory?: ((query: string) => string) | undefined;
-  /** Called before a `move-leader` is carried out. */
+  /** Called with the target of an operator's `move-leader` request, before the leadership is transferred. */
   readonly leaderChosen?: (member: MemberId) => void;
   /** Performs a site switch or a failover, and returns the response. */
   readonly handleSiteRequest: (request: SiteChangeRequest) => Promise<Uint8Array>;
@@ -76,17 +78,15 @@ export interface NodeServerDependencies {
   /** Returns this member's metrics as text. */
   readonly metrics: () => string;
   readonly expiredLeases: Pick<ExpiredLeases, "expiredAfter">;
+  /** Answers a query for this member's timeline of cluster events. Both are JSON. */
   readonly timeline?: { respond(json: string): string } | undefined;
   /** Handles a gateway's request for one part of a large response, and passes the part to `send`. */
   readonly responsePart: (request: ResponsePartRequest, send?: (bytes: Uint8Array) => void) => void;
-  /** Sends the parts of large responses, so that Raft's messages do not wait behind them. */
+  /** A second broker connection for the parts of large responses, so that Raft's messages do not wait behind them. */
   readonly partsTransport: Transport;
   /** The applied cluster version. New entries are applied under this version or a later one. */
   readonly clusterVersion: () => number;
-  /**
-   * Whether the applied state still has the revisions from before a restore, because the restore's revision
-   * jump is not applied yet. Until then the member serves only logins.
-   */
+  /** After a restore, the revision jumps to a higher value. Returns true while this jump is not applied yet. Until then the member serves only logins. */
   readonly isRevisionJumpPending: () => boolean;
 }
 
@@ -103,12 +103,16 @@ export class NodeServer {
    * chunk from being garbage collected, so other data must not share the chunk.
    */
   readonly #logEntryArena = new ByteArena();
+  /** Detects proposals that the broker delivers twice. */
   readonly #deliveries = new DeliveryWindow();
+  /** Keeps writes that their clients have abandoned out of the log. */
   readonly #writeFence = new WriteFence();
+  /** Chooses the size limit for the gateways' batches of writes. */
   readonly #batchLimit = new BatchLimit();
   readonly statusReports: StatusReportStore;
   /** The reports of fan-outs are stored separately, so that they can't evict those of gateways and agents. */
   readonly #fanoutReports: StatusReportStore;
+  /** The reports that record which services exist. They are kept much longer than status reports. */
   readonly #presenceReports: StatusReportStore;
   /** The number of reads that gateways have requested since the start. */
   reads = 0;
@@ -164,16 +168,14 @@ export class NodeServer {
   }
 
   #handleProposal(message: InboundMessage): void {
-    const proposal = PROPOSALS.unpack(message);
-    const request = proposal ? toProposeRequest(proposal) : tryDecode(decodeProposeRequest, message.payload);
+    const inProcessProposal = PROPOSALS.unpack(message);
+    const request = inProcessProposal ? toProposeRequest(inProcessProposal) : tryDecode(decodeProposeRequest, message.payload);
     let staleCommands: StaleCommands | undefined = undefined;
     const requester = this.#createRequester(message, "propose", request?.gateway, () => staleCommands);
     if (request === undefined) return requester.respond(encodeMalformedRefusal());
-    // The duplicate check must come first. If the first delivery was refused, the sender already knows that,
-    // so a second delivery must not be accepted.
+    // The duplicate check must come before any refusal below. If the first delivery is refused, the sender relies on the proposal having no effect. So a second delivery must not be accepted.
     if (!this.#deliveries.recordDelivery(request.gateway, request.sequence)) return;
-    // The broker may have delivered this request before the restart too, when this member led the expected
-    // term. So the request's outcome is unknown.
+    // The proposal is for a term from before this member's restart. The member may have led that term, and may have accepted an earlier delivery of the same proposal. So the outcome is unknown.
     if (request.expectedTerm <= this.options.startTerm) return this.#refuse(requester, "restarted");
     const clusterVersion = this.dependencies.clusterVersion();
     // A leader must first raise the cluster version and apply a pending revision jump. The gateway retries
@@ -207,6 +209,7 @@ export class NodeServer {
     });
   }
 
+  /** Finds the commands that must be dropped from a proposal, because their client has abandoned them or they arrive out of order. Each of the `stamps` holds the sequence number of one client message. */
   #findStaleCommands({ gateway, stamps }: ProposeRequest): StaleCommands | undefined {
     let staleStampIndexes: number[] | undefined;
     stamps?.forEach((stamp, index) => {
@@ -322,20 +325,20 @@ export class NodeServer {
 
   #createRequester(
     message: InboundMessage,
-    name: "propose" | "read" | "lease",
-    gateway?: bigint,
-    staleCommands?: () => StaleCommands | undefined,
+    requestKind: "propose" | "read" | "lease",
+    gatewayId?: bigint,
+    getStaleCommands?: () => StaleCommands | undefined,
   ): Requester {
-    const span = startRequestSpan(this.dependencies.tracer, name, message.headers);
-    const requestWaitTimes = new RequestWaits(name === "propose" ? "write" : "read", span, this.dependencies);
-    const backloggedClient = readBacklogClient(message.headers);
-    if (gateway !== undefined && backloggedClient !== undefined)
-      this.#batchLimit.recordBacklog(gateway, backloggedClient, this.dependencies.clock.now());
+    const span = startRequestSpan(this.dependencies.tracer, requestKind, message.headers);
+    const requestWaitTimes = new RequestWaits(requestKind === "propose" ? "write" : "read", span, this.dependencies);
+    const clientWithQueuedRequests = readBacklogClient(message.headers);
+    if (gatewayId !== undefined && clientWithQueuedRequests !== undefined)
+      this.#batchLimit.recordBacklog(gatewayId, clientWithQueuedRequests, this.dependencies.clock.now());
     const createResponseHeaders = (): Headers | undefined => {
-      if (gateway === undefined) return requestWaitTimes.headers;
-      const batchLimitHeaders = this.#proposalHeaders(gateway, requestWaitTimes);
-      const stale = staleCommands?.();
-      return stale === undefined ? batchLimitHeaders : { ...batchLimitHeaders, ...staleHeaders(stale) };
+      if (gatewayId === undefined) return requestWaitTimes.headers;
+      const batchLimitHeaders = this.#proposalHeaders(gatewayId, requestWaitTimes);
+      const staleCommands = getStaleCommands?.();
+      return staleCommands === undefined ? batchLimitHeaders : { ...batchLimitHeaders, ...staleHeaders(staleCommands) };
     };
     return { respond: this.#createResponder(message, createResponseHeaders), span: requestWaitTimes };
   }
@@ -343,16 +346,16 @@ export class NodeServer {
   /**
    * Returns the headers for the response to a proposal. They tell the gateway if its batches must be smaller.
    */
-  #proposalHeaders(gateway: bigint, { headers, appliedAfterMs }: RequestWaits): Headers | undefined {
+  #proposalHeaders(gatewayId: bigint, { headers, appliedAfterMs }: RequestWaits): Headers | undefined {
     if (appliedAfterMs !== undefined) this.#batchLimit.recordLatency(appliedAfterMs);
-    const batchCostLimit = this.#batchLimit.costLimitFor(gateway, this.dependencies.clock.now());
+    const batchCostLimit = this.#batchLimit.costLimitFor(gatewayId, this.dependencies.clock.now());
     return batchCostLimit < BATCH_COST.max ? { ...headers, ...batchCostHeaders(batchCostLimit) } : headers;
   }
 
-  #createResponder({ reply }: InboundMessage, headers?: () => Headers | undefined): Requester["respond"] {
+  #createResponder({ reply }: InboundMessage, createHeaders?: () => Headers | undefined): Requester["respond"] {
     const { transport } = this.dependencies;
     return (bytes) => {
-      if (reply !== undefined) transport.publish(reply, bytes, { lasting: true, headers: headers?.() });
+      if (reply !== undefined) transport.publish(reply, bytes, { lasting: true, headers: createHeaders?.() });
     };
   }
 }

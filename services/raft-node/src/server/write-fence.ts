@@ -1,6 +1,6 @@
 import type { StampedCommands } from "@quorate/wire";
 
-/** The maximum number of clients whose abandoned writes are remembered. That many take about 3 MiB. */
+/** The maximum number of clients whose abandoned writes are remembered. A full table takes about 3 MiB. */
 export const CLIENTS_MAX = 65_536;
 
 /** Keeps writes that their clients have abandoned out of the log. `WriteSequence` explains the protocol. */
@@ -17,10 +17,7 @@ export class WriteFence {
     return this.#generation;
   }
 
-  /**
-   * Returns whether these writes may enter the log. If so, also records which earlier writes the client has
-   * abandoned (`givenUp`), so that those are refused from now on.
-   */
+  /** Returns whether the writes of one client message may enter the log. Each message also says up to which sequence number the client has abandoned its earlier writes (`givenUp`). If the message is admitted, that number is recorded, and the abandoned writes are refused from now on. */
   admits({ client, sequence, givenUp, generation }: StampedCommands): boolean {
     const abandonedUpTo = this.#abandonedUpTo.get(client) ?? 0;
     if (generation !== this.#generation || sequence <= abandonedUpTo) return false;

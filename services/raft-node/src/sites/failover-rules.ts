@@ -29,14 +29,14 @@ import {
 export interface FailoverPlan extends SitePlan {
   /** The member whose data the cluster continues with. */
   readonly sourceId: MemberId;
+  /** The sites that vote after the failover. */
   readonly sites: readonly string[];
 }
 
 /**
- * Returns the plan of a failover, or why it is refused. A dry run gets a plan even while the cluster is
- * alive, because it serves as a rehearsal.
+ * Returns the plan of a failover, or why it is refused. A dry run gets a plan even while the cluster is alive, because it serves as a rehearsal.
  *
- * @param now In milliseconds since 1970.
+ * @param now The current time in milliseconds since 1970.
  */
 export function planFailover(
   request: Pick<SiteChangeRequest, "site" | "dryRun" | "source">,
@@ -50,11 +50,11 @@ export function planFailover(
   const unknownSiteName =
     sites.length === 0 ? request.site : sites.find((name) => votersAt(membership, name).length === 0);
   if (unknownSiteName !== undefined) return unknownSiteRefusal(unknownSiteName, membership);
-  const site = sites.join();
-  const aliveReason = describeLiveness(survey);
-  if (aliveReason !== undefined && !request.dryRun)
+  const siteListText = sites.join();
+  const evidenceOfLiveCluster = describeLiveness(survey);
+  if (evidenceOfLiveCluster !== undefined && !request.dryRun)
     return {
-      refusal: `the cluster lives (${aliveReason}), so nothing was changed. \`quorate site switch\` moves the votes without a loss`,
+      refusal: `the cluster lives (${evidenceOfLiveCluster}), so nothing was changed. \`quorate site switch\` moves the votes without a loss`,
     };
   const siteMembers = sites.flatMap((name) => votersAt(membership, name));
   const runningSiteMembers = siteMembers.filter(({ id }) =>
@@ -62,28 +62,27 @@ export function planFailover(
   );
   if (runningSiteMembers.length === 0)
     return {
-      refusal: `no member of site ${site} runs with whole data. Start one, or name the site that shall take over`,
+      refusal: `no member of site ${siteListText} runs with whole data. Start one, or name the site that shall take over`,
     };
-  // While the cluster is alive, this is a dry run, which shows what the loss of the other sites would mean.
-  // So members of other sites are not considered as the source.
-  const mayUseOtherSites = aliveReason === undefined;
-  const otherCandidates = membership.members.filter(
+  // If the cluster is alive, this must be a dry run, which rehearses the loss of all other sites. So members of other sites can't be the source (the member whose data the cluster continues with).
+  const mayUseOtherSites = evidenceOfLiveCluster === undefined;
+  const sourceCandidatesAtOtherSites = membership.members.filter(
     (member) => mayUseOtherSites && !siteMembers.includes(member) && votesWithItsSite(membership, member),
   );
-  const source = findMostUpToDate(
-    [...runningSiteMembers.toSorted((a, b) => (a.id < b.id ? -1 : 1)), ...otherCandidates],
+  const sourceReport = findMostUpToDate(
+    [...runningSiteMembers.toSorted((a, b) => (a.id < b.id ? -1 : 1)), ...sourceCandidatesAtOtherSites],
     survey,
   );
-  const sourceName = memberNameById(membership, source.id);
+  const sourceName = memberNameById(membership, sourceReport.id);
   if ((request.source ?? sourceName) !== sourceName)
     return {
       refusal: `the most up-to-date member that answers is ${sourceName} now, and not ${request.source}. Nothing was changed`,
     };
   const unavailableSiteMembers = siteMembers.filter((member) => !runningSiteMembers.includes(member));
   const operatorMessages = [
-    aliveReason !== undefined && `The cluster lives (${aliveReason}), so a failover would be refused now.`,
-    `Site ${site} becomes the cluster: ${formatMemberNames(runningSiteMembers)}. It goes on with the data of ${sourceName}.`,
-    otherCandidates.some(({ id }) => id === source.id)
+    evidenceOfLiveCluster !== undefined && `The cluster lives (${evidenceOfLiveCluster}), so a failover would be refused now.`,
+    `Site ${siteListText} becomes the cluster: ${formatMemberNames(runningSiteMembers)}. It goes on with the data of ${sourceName}.`,
+    sourceCandidatesAtOtherSites.some(({ id }) => id === sourceReport.id)
       ? `Keep ${sourceName} running until the command has finished: it has the newest writes, passes them on, and then becomes a standby.`
       : runningSiteMembers.length > 1 &&
         "Until the others have followed that member, new writes are on one disk.",
@@ -94,19 +93,19 @@ export function planFailover(
     membership.configuration.incomingObject !== undefined &&
       "Warning: this cluster has a witness, so half of its voters take over by themselves. If this site has not, the other one has probably " +
         "claimed the witness, and has served alone since. `quorate witness` tells.",
-    ...describeDataLoss(source, survey, now),
+    ...describeDataLoss(sourceReport, survey, now),
     `The revision jumps. ${RECOVERY_EFFECTS_TEXT}`,
     "If the other site still runs, both sites take writes and give out locks until they meet. That is a split brain, which you must then resolve.",
     faultToleranceWarning(runningSiteMembers.length),
   ].filter((note) => note !== false);
   return {
-    site,
+    site: siteListText,
     voters: runningSiteMembers.map(memberDisplayName).sort(),
     notes: operatorMessages,
     clusterId: membership.clusterId,
-    sourceId: source.id,
+    sourceId: sourceReport.id,
     sites,
-    ...(aliveReason === undefined && { source: sourceName }),
+    ...(evidenceOfLiveCluster === undefined && { source: sourceName }),
   };
 }
 
@@ -135,11 +134,7 @@ function findMostUpToDate(
   return healthyReports.find(({ id }) => id === newest!.memberId)!;
 }
 
-/**
- * Infers the target site from the responding members, if the failover request names no site. These members
- * need not be standbys: members with other roles may remain if a site was lost during a site switch, or if a
- * failover has lost its source member.
- */
+/** Infers the target site from the responding members, if the failover request names no site. The responding members need not be standbys. They can have other roles if a site was lost during a site switch, or if an earlier failover has lost the member whose data it started from. */
 function inferSite({ membership, reports }: SiteSurvey): string[] | SiteRefusal {
   const responsiveMembers = membership.members.filter(({ id }) => reports.some((report) => report.id === id));
   const joiningMembers = responsiveMembers.filter(
@@ -172,13 +167,13 @@ function describeLiveness({ membership, reports }: SiteSurvey): string | undefin
   return isQuorum(membership.configuration, canVote) ? "a majority of the voters runs" : undefined;
 }
 
-function describeDataLoss(source: SiteReport, { membership, reports }: SiteSurvey, now: number): string[] {
-  const { revision, writtenAt, hasLeader } = source;
+function describeDataLoss(sourceReport: SiteReport, { membership, reports }: SiteSurvey, now: number): string[] {
+  const { revision, writtenAt, hasLeader } = sourceReport;
   const newerCopies = reports.filter(
-    (report) => !hasLeader && compareLogEnds(report.last, source.last) > 0 && report.revision > revision,
+    (report) => !hasLeader && compareLogEnds(report.last, sourceReport.last) > 0 && report.revision > revision,
   );
   return [
-    `May be lost: writes after revision ${revision} that have not reached ${memberNameById(membership, source.id)}; ${ageText(writtenAt, now)}.`,
+    `May be lost: writes after revision ${revision} that have not reached ${memberNameById(membership, sourceReport.id)}; ${ageText(writtenAt, now)}.`,
     ...newerCopies.map(
       (report) =>
         `Also missing: ${revisionRangeText({ fromRevision: revision + 1, toRevision: report.revision })}, which ${memberNameById(membership, report.id)} has. It quarantines them.`,

@@ -5,22 +5,19 @@ import type { Membership } from "@quorate/state-machine";
 
 export const DEFAULT_LEADER_PRIORITY = 1;
 
-/** A member's site, leader priority and standby role, as its flags give them. */
+/** A member's site, leader priority and standby role, as set by its command-line flags. */
 export interface Placement extends StandbyFlag {
   readonly site?: string | undefined;
   readonly leaderPriority: number;
 }
 
-/**
- * The member that an operator has made leader with `move-leader`, and the term in which that member leads as
- * a result.
- */
+/** The member that an operator has made leader with `move-leader`, and the term in which that member then leads. */
 export interface ChosenLeader {
   readonly id: MemberId;
   readonly term: number;
 }
 
-/** The message with which a member announces its placement to all others. */
+/** The message with which a member tells all others its site, leader priority and standby role. */
 export interface PlacementAnnouncement extends Placement {
   readonly kind: "introduction";
   readonly id: MemberId;
@@ -29,14 +26,12 @@ export interface PlacementAnnouncement extends Placement {
    * because a member that is down can't announce its own site.
    */
   readonly sites: Readonly<Record<string, string>>;
+  /** The target of an operator's `move-leader`. That member keeps the leadership in its term, regardless of priorities. */
   readonly chosen?: ChosenLeader | undefined;
 }
 
 const ANNOUNCE_EVERY_MS = 2000;
-/**
- * A priority expires unless it is announced again within this time. That is needed because a member that
- * restarts without a priority announces nothing.
- */
+/** A member's leader priority expires unless it is announced again within this time. Expiry is needed because a member that restarts without a priority sends no announcement to withdraw the old one. */
 const PRIORITY_TTL_MS = 5 * ANNOUNCE_EVERY_MS;
 
 /**
@@ -50,10 +45,7 @@ export class Placements {
   readonly #priorities = new Map<MemberId, { readonly priority: number; readonly receivedAt: Instant }>();
   /** The target of the last `move-leader` request that this member received as the leader. */
   #chosenLeader: ChosenLeader | undefined;
-  /**
-   * The last term for which `move-leader` named this member. It is stored apart from `#chosenLeader`, because
-   * a refused `move-leader` may have named another member for the same term.
-   */
+  /** The last term in which this member leads because of a `move-leader`. This can't be derived from `#chosenLeader`, because a refused `move-leader` may have overwritten that field with another member. */
   #lastTermAsChosenLeader = 0;
   #announcedAt = -Infinity;
   /** True if a peer still lists this member under the site that it had before a restart. */
@@ -112,9 +104,7 @@ export class Placements {
     this.#announcedAt = -Infinity;
   }
 
-  /**
-   * Updates the sites after a membership change. An announcement is due at once, because a member may be new.
-   */
+  /** Updates the sites after a membership change. Also makes the next announcement due at once, because a new member may not know this member's site yet. */
   membersChanged({ members, removed }: Pick<Membership, "members" | "removed">): void {
     for (const { id, site } of members)
       if (site !== undefined && !this.#sites.has(hexId(id))) this.#sites.set(hexId(id), site);

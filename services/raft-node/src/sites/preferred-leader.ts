@@ -27,8 +27,8 @@ const BACKOFF_RESET_MS = 2 * BACKOFF_MS_MAX;
  * attempts is not reset when the term changes.
  */
 export class PreferredLeader {
-  #attempts = 0;
-  #attemptedAt = -Infinity;
+  #attemptCount = 0;
+  #lastAttemptAt = -Infinity;
 
   /**
    * @param stableAfterMs How long the target voter must have kept up with the log before the first attempt.
@@ -43,8 +43,8 @@ export class PreferredLeader {
    * as an attempt for the backoff.
    */
   takeTransferTarget(voters: readonly TransferCandidate[], now: Instant): TransferCandidate | undefined {
-    const msSinceLastAttempt = now - this.#attemptedAt;
-    if (msSinceLastAttempt >= BACKOFF_RESET_MS) this.#attempts = 0;
+    const msSinceLastAttempt = now - this.#lastAttemptAt;
+    if (msSinceLastAttempt >= BACKOFF_RESET_MS) this.#attemptCount = 0;
     const backoffMs = this.#computeBackoffMs();
     const [transferTarget] = voters
       .filter(
@@ -53,13 +53,13 @@ export class PreferredLeader {
       )
       .sort((a, b) => b.priority - a.priority);
     if (transferTarget === undefined) return undefined;
-    this.#attempts += 1;
-    this.#attemptedAt = now;
+    this.#attemptCount += 1;
+    this.#lastAttemptAt = now;
     return transferTarget;
   }
 
   #computeBackoffMs(): number {
-    if (this.#attempts === 0 && this.ownPriority === 0) return 0;
-    return Math.min(this.stableAfterMs * 2 ** this.#attempts, BACKOFF_MS_MAX);
+    if (this.#attemptCount === 0 && this.ownPriority === 0) return 0;
+    return Math.min(this.stableAfterMs * 2 ** this.#attemptCount, BACKOFF_MS_MAX);
   }
 }

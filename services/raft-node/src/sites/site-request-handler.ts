@@ -30,6 +30,7 @@ export interface SiteRequestHandlerDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly raft: ActorRef<RaftMessage>;
+  /** Returns this member's current Raft status and applied state. */
   readonly view: () => NodeView;
   readonly clock: Clock;
   /** The membership in the applied state at the start. */
@@ -38,7 +39,7 @@ export interface SiteRequestHandlerDependencies {
   readonly isWorking: () => boolean;
   /** Returns the milliseconds since 1970. */
   readonly wallClock: () => number;
-  /** Returns when the leader wrote this member's newest revision. See `SiteReport`. */
+  /** Returns when the leader wrote the newest revision that this member has, in milliseconds since 1970. */
   readonly writtenAt: () => number | undefined;
   /**
    * The hooks that this member needs to take part in a site failover. Without them, the cluster can't
@@ -46,6 +47,7 @@ export interface SiteRequestHandlerDependencies {
    */
   readonly failover?: {
     randomClusterId(): bigint;
+    /** Returns the stored facts about earlier failover proposals and about a split brain. */
     record(): Pick<MemberRecord, "proposedFailovers" | "splitBrain">;
     /** Stores the cluster ids of the proposed failovers in the member's record. */
     storeProposals(proposals: readonly bigint[]): Promise<void>;
@@ -67,29 +69,28 @@ const SITE_QUERY = z.object({
   kind: z.literal("site"),
   cluster: z.object({ clusterId: ID, mark: z.number().optional() }),
   /**
-   * Asks the receiver to record a proposed failover before the failover begins. The source member, whose data
-   * the cluster continues with, is unreachable while it restarts, and may die then. No other member would
-   * know whether the new cluster exists, so the next failover must replace that cluster too.
+   * Asks the receiver to record a proposed failover before the failover begins. The source member (whose data the cluster continues with) restarts to begin the new cluster, and may die at that moment. No other member would then know whether the new cluster exists. With the recorded proposal, the next failover can replace that cluster too.
    *
-   * `seen` lists the proposals that the sender knows of. The receiver refuses if it has recorded another
-   * proposal since, so that two concurrent operators don't create two clusters.
+   * `seen` lists the proposals that the sender knows of. The receiver refuses if it has recorded any other proposal, so that two concurrent operators don't create two clusters.
    */
   proposed: z.object({ source: MEMBER_ID, clusterId: ID, seen: z.array(ID).optional() }).optional(),
-  /**
-   * Tells the source member to begin the failover, once all members have recorded the proposal. `sites` lists
-   * the sites that will vote.
-   */
+  /** Tells the source member (whose data the cluster continues with) to begin the failover. It is sent once all members have recorded the proposal. `abandoned` lists the cluster ids of earlier proposals. `sites` lists the sites that will vote. */
   begin: z.object({ abandoned: z.array(ID), sites: z.array(z.string()).readonly().optional() }).optional(),
 });
 
 const SITE_RESPONSE = z.object({
   id: MEMBER_ID,
+  /** The last entry of the responder's log. */
   last: z.object({ term: z.number(), index: z.number() }),
+  /** The responder's applied index. */
   applied: z.number(),
   revision: z.number(),
+  /** True if the responder serves, can apply entries, and has no corruption alarm. */
   isSound: z.boolean(),
   hasLeader: z.boolean(),
+  /** True if the responder still waits for missing log entries, and so can't help to elect a leader. */
   isAwaiting: z.boolean().optional(),
+  /** When the leader wrote the responder's newest revision, in milliseconds since 1970. */
   writtenAt: z.number().optional(),
   /**
    * The member whose data the proposed failover continues with. Set once the responder has recorded the
@@ -98,6 +99,7 @@ const SITE_RESPONSE = z.object({
   source: MEMBER_ID.optional(),
   /** The id that the new cluster would get if the responder became the source of the failover. */
   offer: ID.optional(),
+  /** The cluster ids of the earlier failovers that were proposed to the responder. */
   abandoned: z.array(ID).readonly().optional(),
   /** The id of the new cluster. Set by the source member once it has begun the failover. */
   begun: ID.optional(),
@@ -112,16 +114,9 @@ type SiteResponse = z.infer<typeof SITE_RESPONSE>;
  * until the brokers have noticed the loss.
  */
 const RESPONSE_TIMEOUT_MS = 1000;
-/**
- * How long to wait for the source member to begin the failover. This timeout is longer, because that member
- * first syncs its recovery intent to disk.
- */
+/** How long to wait for the source member (whose data the cluster continues with) to begin the failover. This is longer than `RESPONSE_TIMEOUT_MS`, because that member first syncs its decision to disk. */
 const BEGIN_TIMEOUT_MS = 3000;
-/**
- * The maximum number of proposed failovers that a member records. A new cluster's lineage (the list of
- * clusters that it replaces) can't name more. A cluster that is missing from that list keeps its writes until
- * an operator decides.
- */
+/** The maximum number of proposed failovers that a member records. The next failover lists the proposed clusters in its lineage, in order to replace them, and a lineage has no room for more. A proposed cluster that is not listed is not replaced: it keeps its writes until an operator decides. */
 const PROPOSED_FAILOVERS_MAX = 2;
 /** The maximum replication lag of a standby at which a site switch is still allowed. */
 const STANDBY_LAG_MS_MAX = 1000;
@@ -134,6 +129,7 @@ export class SiteRequestHandler {
   #standbyLag = new StandbyLag();
   #membership: Membership;
   #subscription: Subscription | undefined;
+  /** The id that the new cluster gets if a failover continues with this member's data. */
   #offeredClusterId: bigint | undefined;
   #begunFailoverClusterId: Promise<bigint> | undefined;
 
@@ -184,7 +180,7 @@ export class SiteRequestHandler {
   }
 
   membershipApplied(membership: Membership): void {
-    // The revision jump of a failover must not count as lag.
+    // A failover changes the cluster id, and makes the revision jump to a higher value. Start the measurement anew, so that this jump doesn't count as replication lag.
     if (membership.clusterId !== this.#membership.clusterId) this.#standbyLag = new StandbyLag();
     this.#membership = membership;
   }
@@ -211,8 +207,8 @@ export class SiteRequestHandler {
   async #switchSite({ site, dryRun }: SiteChangeRequest): Promise<Uint8Array> {
     const { view, clock, raft } = this.dependencies;
     if (view().raft.role !== "leader") return encodeRefusalResponse("not-leader", view().raft);
-    const recentIndex = this.#standbyLag.indexAt(clock.now() - STANDBY_LAG_MS_MAX);
-    const plan = planSwitch(site, await this.#surveyMembers(), recentIndex);
+    const indexStandbysMustReach = this.#standbyLag.indexAt(clock.now() - STANDBY_LAG_MS_MAX);
+    const plan = planSwitch(site, await this.#surveyMembers(), indexStandbysMustReach);
     if ("refusal" in plan || plan.change === undefined || dryRun) return encodeResponse(plan);
     const { change } = plan;
     return await new Promise((resolve) =>
@@ -234,20 +230,20 @@ export class SiteRequestHandler {
     const survey = await this.#surveyMembers();
     const plan = planFailover(request, survey, wallClock());
     if ("refusal" in plan || request.dryRun) return plan;
-    const { id: source, offer: clusterId = 0n } = survey.reports.find(({ id }) => id === plan.sourceId)!;
+    const { id: sourceMemberId, offer: clusterId = 0n } = survey.reports.find(({ id }) => id === plan.sourceId)!;
     const knownProposals = new Set(survey.reports.flatMap((report) => report.abandoned ?? []));
     const abandonedClusterIds = [...knownProposals].filter((id) => id !== clusterId);
-    const proposal = { source, clusterId, seen: abandonedClusterIds };
+    const proposal = { source: sourceMemberId, clusterId, seen: abandonedClusterIds };
     const responses = await Promise.all(
       survey.reports.map(({ id }) => this.#queryMember(id, { proposed: proposal })),
     );
-    if (responses.some((response) => response?.source !== source))
+    if (responses.some((response) => response?.source !== sourceMemberId))
       return {
         refusal:
           "a member has stopped, has found a leader, or takes part in another failover. Look at `quorate status`, and try again",
       };
     const response = await this.#queryMember(
-      source,
+      sourceMemberId,
       { proposed: proposal, begin: { abandoned: abandonedClusterIds, sites: plan.sites } },
       BEGIN_TIMEOUT_MS,
     );
@@ -309,8 +305,7 @@ export class SiteRequestHandler {
     { last, revision }: SiteReport,
   ): RecoveryIntent {
     const confirmedAt = this.dependencies.wallClock();
-    // This member may lack the log entry of the last recovery, but clients may have seen the revisions after
-    // that entry.
+    // The last recovery made the revision jump. This member may not have applied that jump yet, but clients may already have seen the higher revisions.
     const highestUsedRevision = Math.max(revision, this.lineage.ancestors[0]?.nextRevision ?? 0);
     return createSourceIntent({
       clusterId,
@@ -319,7 +314,7 @@ export class SiteRequestHandler {
       isFailover: true,
       source: this.lineage,
       fork: { term: last.term, index: last.index, revision },
-      others: abandoned.map((id) => ({ clusterId: id, ancestors: [] })),
+      others: abandoned.map((abandonedClusterId) => ({ clusterId: abandonedClusterId, ancestors: [] })),
       revision: revisionAfterFailover(highestUsedRevision, confirmedAt),
     });
   }

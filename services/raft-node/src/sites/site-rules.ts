@@ -20,7 +20,9 @@ import type { SitePlan, SiteRefusal } from "@quorate/wire";
 /** What a running member reports about itself for a switch or a failover. */
 export interface SiteReport {
   readonly id: MemberId;
+  /** The last entry of the member's log. */
   readonly last: LogEnd;
+  /** The member's applied index. */
   readonly applied: number;
   readonly revision: number;
   /** True if the member serves, can apply entries, and has no corruption alarm. */
@@ -40,6 +42,7 @@ export interface SiteReport {
   readonly abandoned?: readonly bigint[] | undefined;
 }
 
+/** The reports that one member has collected from all running members, before a site switch or failover. */
 export interface SiteSurvey {
   /** The membership as the asking member has applied it. */
   readonly membership: Membership;
@@ -67,38 +70,38 @@ export function planSwitch(
   const unknownSiteName =
     sites.length === 0 ? siteList : sites.find((name) => votersAt(membership, name).length === 0);
   if (unknownSiteName !== undefined) return unknownSiteRefusal(unknownSiteName, membership);
-  const site = sites.join();
-  const voters = sites.flatMap((name) => votersAt(membership, name));
-  const plan = { site, voters: voters.map(memberDisplayName).sort(), clusterId };
-  const demoted = members.filter(
-    (member) => configuration.incoming.includes(member.id) && !voters.includes(member),
+  const siteListText = sites.join();
+  const newVoters = sites.flatMap((name) => votersAt(membership, name));
+  const plan = { site: siteListText, voters: newVoters.map(memberDisplayName).sort(), clusterId };
+  const votersToDemote = members.filter(
+    (member) => configuration.incoming.includes(member.id) && !newVoters.includes(member),
   );
-  const promoted = voters.filter(({ id }) => !configuration.incoming.includes(id));
-  if (demoted.length + promoted.length === 0)
-    return { ...plan, notes: [`Site ${site} has the votes already.`] };
-  if (promoted.length === 0) return { refusal: `site ${site} has no standby` };
+  const membersToPromote = newVoters.filter(({ id }) => !configuration.incoming.includes(id));
+  if (votersToDemote.length + membersToPromote.length === 0)
+    return { ...plan, notes: [`Site ${siteListText} has the votes already.`] };
+  if (membersToPromote.length === 0) return { refusal: `site ${siteListText} has no standby` };
   if (isJoint(configuration) || members.some(({ replaces }) => replaces !== undefined))
     return {
       refusal: "another change of the members is not finished. `quorate doctor` says what it waits for",
     };
-  const unreadyVoters = voters.filter(
+  const unreadyVoters = newVoters.filter(
     ({ id }) =>
       !reports.some((report) => report.id === id && report.isSound && report.applied >= recentIndex),
   );
   if (unreadyVoters.length > 0)
     return {
-      refusal: `every member of site ${site} must run and keep up, and these don't: ${formatMemberNames(unreadyVoters)}. Wait for them, or remove them`,
+      refusal: `every member of site ${siteListText} must run and keep up, and these don't: ${formatMemberNames(unreadyVoters)}. Wait for them, or remove them`,
     };
-  const demotedWithoutSite = demoted.filter((member) => member.site === undefined);
+  const demotedWithoutSite = votersToDemote.filter((member) => member.site === undefined);
   const operatorMessages = [
-    `The votes move to site ${site}: ${formatMemberNames(voters)}. Nothing is lost.`,
-    demoted.length > 0 && `These voters become standbys: ${formatMemberNames(demoted)}.`,
+    `The votes move to site ${siteListText}: ${formatMemberNames(newVoters)}. Nothing is lost.`,
+    votersToDemote.length > 0 && `These voters become standbys: ${formatMemberNames(votersToDemote)}.`,
     demotedWithoutSite.length > 0 &&
       `Warning: the way back needs --site at ${formatMemberNames(demotedWithoutSite)}.`,
-    sites.length === 1 && fewerVotersWarning(site, voters.length, membership),
-    faultToleranceWarning(voters.length),
+    sites.length === 1 && fewerVotersWarning(siteListText, newVoters.length, membership),
+    faultToleranceWarning(newVoters.length),
   ].filter((note) => note !== false);
-  return { ...plan, notes: operatorMessages, change: { kind: "switch", voters: voters.map(({ id }) => id) } };
+  return { ...plan, notes: operatorMessages, change: { kind: "switch", voters: newVoters.map(({ id }) => id) } };
 }
 
 /**
@@ -119,11 +122,7 @@ function fewerVotersWarning(
   );
 }
 
-/**
- * Whether the cluster can fail over, which normally requires a standby. A cluster that has taken no write
- * since a failover qualifies too: that failover may have made all members voters, and must be repeatable if
- * its source member is lost.
- */
+/** Whether the cluster can fail over, which normally requires a standby. A cluster without standbys qualifies too if it has taken no write since its last failover. That failover may have made all members voters. It must be repeatable in case the member whose data it started from is lost. */
 export function hasStandbys(membership: Membership): boolean {
   return membership.isUnused === true || standbysOf(membership).length > 0;
 }

@@ -9,7 +9,7 @@ interface AppliedIndexSample {
 
 /** The list of samples is downsampled when it reaches this length. */
 const SAMPLE_COUNT_MAX = 2048;
-/** The largest relative error that downsampling adds to a lag. */
+/** Downsampling makes a measured replication lag less exact. This is the largest error, as a fraction of the lag. */
 const RELATIVE_ERROR_MAX = 0.05;
 
 /**
@@ -34,25 +34,21 @@ export class StandbyLag {
   }
 
   /**
-   * Returns the lag of a standby.
+   * Returns the replication lag of a standby.
    *
-   * @param match The last entry that the standby has stored. If that is before all samples, the lag counts
-   *   from the oldest one.
+   * @param match The index of the last entry that the standby has stored. If that entry is older than all samples, the lag counts from the oldest sample.
    */
   measure(match: number, now: Instant): Lag {
     const samples = this.#samples;
-    const firstUnreplicatedSample = samples.findIndex(({ index }) => index > match);
-    if (firstUnreplicatedSample === -1) return { seconds: 0, revisions: 0 };
+    const firstUnreplicatedPosition = samples.findIndex(({ index }) => index > match);
+    if (firstUnreplicatedPosition === -1) return { seconds: 0, revisions: 0 };
     return {
-      seconds: (now - samples[firstUnreplicatedSample]!.at) / 1000,
-      revisions: samples.at(-1)!.revision - samples[Math.max(0, firstUnreplicatedSample - 1)]!.revision,
+      seconds: (now - samples[firstUnreplicatedPosition]!.at) / 1000,
+      revisions: samples.at(-1)!.revision - samples[Math.max(0, firstUnreplicatedPosition - 1)]!.revision,
     };
   }
 
-  /**
-   * Drops each sample whose neighbours are close together in time, relative to their age. A year of samples
-   * shrinks to fewer than a thousand.
-   */
+  /** Thins out the samples, the older ones more than the newer ones. A sample is dropped if the gap that it leaves is small compared with its age. A year of samples shrinks to fewer than a thousand. */
   #downsample(now: Instant): void {
     let lastKeptSampleAt = -Infinity;
     this.#samples = this.#samples.filter(({ at }, index, all) => {

@@ -19,6 +19,7 @@ export interface ChunkReaderOptions {
   readonly chunkBytesMax: number;
 }
 
+/** The rows of one column within a chunk. */
 interface ColumnSection {
   readonly column: string;
   readonly keys: Uint8Array[];
@@ -33,6 +34,7 @@ type RowIterator = Pick<KeyValueIterator, "next" | "load" | typeof Symbol.dispos
  */
 export class ChunkReader implements Disposable {
   readonly #remainingColumns: { readonly column: string; readonly rows: RowIterator }[];
+  /** The rows and bytes of all chunks so far. */
   readonly #total = { rows: 0, bytes: 0 };
   /** The chunk that is being filled, as one section of rows per column. */
   readonly #sections: ColumnSection[] = [];
