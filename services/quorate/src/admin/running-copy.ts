@@ -13,17 +13,16 @@ export function runningCopy(
   { memberId, clusterId, term, raftIndex }: MemberStatus,
   overview: Overview | undefined,
 ): Copy & { readonly mayHaveLongerLog: boolean } {
-  const machine = overview?.members.find(({ id }) => id === hexId(memberId))?.state?.machine;
-  const [currentIdentity = { clusterId }, ...ancestors] = (machine?.histories ?? []).map((history) => ({
+  const reportedState = overview?.members.find(({ id }) => id === hexId(memberId))?.state?.machine;
+  const [currentIdentity = { clusterId }, ...ancestors] = (reportedState?.histories ?? []).map((history) => ({
     ...history,
     clusterId: parseHexId(history.clusterId),
   }));
   return {
     lineage: { ...currentIdentity, ancestors },
-    // If the last log entry is unknown, assume the member's current term, which no entry can exceed. Then
-    // another member's data are never preferred over data that may be more up to date.
-    last: machine?.lastEntry ?? { term, index: raftIndex },
-    mayHaveLongerLog: machine?.lastEntry === undefined,
+    // If the last log entry is unknown, assume that it has the member's current term, the highest that it can have. Erring on the high side ensures that older data are never preferred over this member's data.
+    last: reportedState?.lastEntry ?? { term, index: raftIndex },
+    mayHaveLongerLog: reportedState?.lastEntry === undefined,
     committed: { index: raftIndex },
   };
 }

@@ -24,7 +24,7 @@ export function electCommand(): Command {
     .argument("[value]", "the value that observers see while this process leads", argToBytes)
     .option("-l, --listen", "only print each leader")
     .option("--ttl <seconds>", "time until another leader is elected if this process crashes", "10")
-    .action(async (name: Uint8Array, value: Uint8Array | undefined, flags: ElectFlags) => {
+    .action(async (electionName: Uint8Array, value: Uint8Array | undefined, flags: ElectFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       const ttlSeconds = wholeNumber("--ttl", flags.ttl, { min: -Infinity });
       if ((value === undefined) !== (flags.listen === true)) {
@@ -35,8 +35,8 @@ export function electCommand(): Command {
         (client) =>
           interruptible((signal) =>
             value === undefined
-              ? printLeaders(client, name, format, signal)
-              : campaign(client, client.election(name, { ttlSeconds }), value, format, signal),
+              ? printLeaders(client, electionName, format, signal)
+              : campaign(client, client.election(electionName, { ttlSeconds }), value, format, signal),
           ),
       );
     });
@@ -64,8 +64,8 @@ async function printLeaders(
   await requireReachable(client);
   for await (const leader of client.election(electionName).observe({ signal })) {
     const header = { clusterId: 0n, memberId: 0n, revision: leader.modRevision, term: 0 };
-    const result = { header, revision: leader.modRevision, keyValues: [leader], count: 0, more: false };
-    printKeys(result, format);
+    const leaderAsRangeResult = { header, revision: leader.modRevision, keyValues: [leader], count: 0, more: false };
+    printKeys(leaderAsRangeResult, format);
   }
   return 0;
 }

@@ -42,23 +42,23 @@ export function historyCommand(): Command {
       // Scripts parse the simple format, so its lines must keep a stable form when standard output isn't a
       // terminal.
       const isForScript = format === "simple" && !process.stdout.isTTY;
-      const views = versionViews(history.versions, { ...flags, isHumanReadable: !isForScript });
+      const unescapedViews = versionViews(history.versions, { ...flags, isHumanReadable: !isForScript });
       const showsRawBytes = format === "simple" && wantsHex(flags);
-      const versions = views
+      const versions = unescapedViews
         .map((view) => (showsRawBytes && view.isHidden !== true ? { ...view, lines: undefined } : view))
         .map(resultEscaper(flags, format));
       const printedVersions = isForScript ? versions.map(({ time: _, ...version }) => version) : versions;
       process.stdout.write(renderHistory({ ...history, versions: printedVersions }, format));
-      const period = isForScript ? periodText(history.versions) : undefined;
-      if (period !== undefined)
-        process.stderr.write(`Written ${period}. -w table and -w json have the time of each version.\n`);
-      if (views.some(({ isHidden }) => isHidden))
+      const writePeriodText = isForScript ? periodText(history.versions) : undefined;
+      if (writePeriodText !== undefined)
+        process.stderr.write(`Written ${writePeriodText}. -w table and -w json have the time of each version.\n`);
+      if (unescapedViews.some(({ isHidden }) => isHidden))
         process.stderr.write("The data of Secrets is hidden. --show-secrets shows it.\n");
-      const truncationHint = historyEndHint(history);
+      const olderVersionsHint = historyEndHint(history);
       // The hint goes to standard error, because scripts read standard output. The `json` and `fields`
       // formats need no hint, because they have fields with the same information.
-      if ((format === "simple" || format === "table") && truncationHint !== undefined)
-        process.stderr.write(`${truncationHint}\n`);
+      if ((format === "simple" || format === "table") && olderVersionsHint !== undefined)
+        process.stderr.write(`${olderVersionsHint}\n`);
     });
 }
 

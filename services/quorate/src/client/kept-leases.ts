@@ -4,12 +4,12 @@ import { AccessError, exactly, QuorateError, type QuorateClient } from "@quorate
 /** Returns true if a put of this key must set `ignoreLease`, so that the key keeps its current lease. */
 export type KeepsLease = (key: Uint8Array) => boolean;
 
-const ATTEMPTS_MAX = 3;
+const WRITE_ATTEMPTS_MAX = 3;
 
 /**
- * Runs a write whose puts keep the current leases of the given keys. The cluster rejects `ignoreLease` for a
- * key that doesn't exist, so this function first reads which keys exist. The client library's `keepTtl`
- * option is no alternative, because it can't be used in a transaction and needs read permission.
+ * Runs a write whose puts keep the current leases of the given keys. A put does that with `ignoreLease`, but the cluster rejects this option for a key that doesn't exist. So this function first reads which keys exist.
+ *
+ * The client library's option `keepTtl` can't replace this function: it doesn't work in a transaction, and it needs read permission.
  */
 export async function writeKeepingLeases<T>(
   client: Pick<QuorateClient, "range">,
@@ -19,11 +19,11 @@ export async function writeKeepingLeases<T>(
   for (let attempt = 1; ; attempt += 1) {
     // If the user may write a key but not read it, the first attempt assumes that the key exists, and later
     // attempts assume that it doesn't.
-    const keyExists = await Promise.all(
+    const existsByIndex = await Promise.all(
       keys.map(async (key) => (await checkKeyExists(client, key)) ?? attempt === 1),
     );
     const existingKeys = new Set(
-      keys.filter((_key, index) => keyExists[index]).map((key) => binaryString(key)),
+      keys.filter((_key, index) => existsByIndex[index]).map((key) => binaryString(key)),
     );
     try {
       return await write((key) => existingKeys.has(binaryString(key)));
@@ -31,7 +31,7 @@ export async function writeKeepingLeases<T>(
       // If a key was deleted after it was read, the cluster has rejected the whole write. Try again in that
       // case.
       const isKeyMissing = error instanceof QuorateError && error.failure === "key-not-found";
-      if (!isKeyMissing || existingKeys.size === 0 || attempt === ATTEMPTS_MAX) throw error;
+      if (!isKeyMissing || existingKeys.size === 0 || attempt === WRITE_ATTEMPTS_MAX) throw error;
     }
   }
 }

@@ -35,6 +35,7 @@ interface KvFlags extends OutputFlags, HexFlags {
 
 interface TxnFlags extends KvFlags {
   readonly interactive?: boolean;
+  /** Allows writes in the transaction's failure branch even if its success branch is empty. */
   readonly elseOnly?: boolean;
 }
 
@@ -90,13 +91,13 @@ export function getCommand(dialect: Dialect): Command {
     .option("--max-mod-rev <revision>", "only keys that were last changed at this revision or earlier")
     .option("--min-create-rev <revision>", "only keys that were created at this revision or later")
     .option("--max-create-rev <revision>", "only keys that were created at this revision or earlier")
-    .action(async (key: Uint8Array, end: Uint8Array | undefined, flags: GetFlags & KvFlags) => {
+    .action(async (key: Uint8Array, rangeEnd: Uint8Array | undefined, flags: GetFlags & KvFlags) => {
       const onlyValues = flags.printValueOnly ?? false;
       if (onlyValues && (flags.writeOut ?? "simple") !== "simple")
         throw usageError("--print-value-only is only for -w simple.");
       if (onlyValues && flags.countOnly === true)
         throw usageError("--print-value-only and --count-only exclude one another.");
-      const range = keyRange(key, flags, end);
+      const range = keyRange(key, flags, rangeEnd);
       const options = rangeOptions(flags, dialect);
       await printCall(
         flags,
@@ -127,10 +128,10 @@ export function delCommand(dialect: Dialect): Command {
     .description("delete a key or a range of keys")
     .option("--prev-kv", "also print the deleted keys and values")
     .action(
-      async (key: Uint8Array | undefined, end: Uint8Array | undefined, flags: DeleteFlags & KvFlags) => {
+      async (key: Uint8Array | undefined, rangeEnd: Uint8Array | undefined, flags: DeleteFlags & KvFlags) => {
         if (key === undefined && flags.all !== true)
           command.error("error: missing required argument 'key'", { code: "commander.missingArgument" });
-        const range = deletedRange(key, flags, end, dialect);
+        const range = deletedRange(key, flags, rangeEnd, dialect);
         await printCall(
           flags,
           (client, callOptions) =>
@@ -154,17 +155,17 @@ export function txnCommand(dialect: Dialect, render: typeof renderTransaction = 
       ),
     )
     .action(async (flags: TxnFlags) => {
-      const text = await readTransaction(flags.interactive ?? false);
-      const rules = { dialect, elseOnly: flags.elseOnly ?? false };
+      const transactionText = await readTransaction(flags.interactive ?? false);
+      const parseRules = { dialect, elseOnly: flags.elseOnly ?? false };
       // The transaction is parsed twice. This first pass validates the text, and collects the keys whose
       // leases must be kept.
       const keysKeepingLease: Uint8Array[] = [];
-      parseTransaction(text, { ...rules, keepsLease: (key) => keysKeepingLease.push(key) > 0 });
+      parseTransaction(transactionText, { ...parseRules, keepsLease: (key) => keysKeepingLease.push(key) > 0 });
       await printCall(
         flags,
         async (client, callOptions) => {
           const result = await writeKeepingLeases(client, keysKeepingLease, (keepsLease) => {
-            const { conditions, then, otherwise } = parseTransaction(text, { ...rules, keepsLease });
+            const { conditions, then, otherwise } = parseTransaction(transactionText, { ...parseRules, keepsLease });
             return client
               .txn()
               .if(...conditions)

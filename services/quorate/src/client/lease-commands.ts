@@ -32,8 +32,8 @@ function grantCommand(): Command {
   return clusterCommand("grant")
     .description("grant a lease; it expires unless it is renewed")
     .argument("<ttl>", "seconds")
-    .action((ttl: string, flags: OutputFlags) => {
-      const seconds = wholeNumber("TTL", ttl, { min: -Infinity });
+    .action((ttlText: string, flags: OutputFlags) => {
+      const seconds = wholeNumber("TTL", ttlText, { min: -Infinity });
       return printCall(flags, (client, options) => client.grantLease(seconds, options), renderGrant);
     });
 }
@@ -42,8 +42,8 @@ function revokeCommand(dialect: Dialect): Command {
   return clusterCommand("revoke")
     .description("revoke a lease, and delete the keys attached to it")
     .argument("<lease>", "the lease's id in hexadecimal")
-    .action(async (lease: string, flags: OutputFlags) => {
-      const id = parseLeaseId("lease", lease);
+    .action(async (leaseIdText: string, flags: OutputFlags) => {
+      const id = parseLeaseId("lease", leaseIdText);
       await printCall(
         { ...withKnownFormat(flags), changesSharedLeases: dialect === "etcdctl" },
         (client, options) => client.revokeLease(id, options),
@@ -57,20 +57,20 @@ function keepAliveCommand(dialect: Dialect): Command {
     .description("renew a lease until it expires or until Ctrl-C")
     .argument("<lease>", "the lease's id in hexadecimal")
     .option("--once", "renew the lease only once")
-    .action(async (lease: string, flags: OutputFlags & { readonly once?: boolean }) => {
+    .action(async (leaseIdText: string, flags: OutputFlags & { readonly once?: boolean }) => {
       const format = parseOutputFormat(flags.writeOut);
-      const id = parseLeaseId("lease", lease);
+      const id = parseLeaseId("lease", leaseIdText);
       await withClient(
         { ...flags, followsQuorum: true, changesSharedLeases: dialect === "etcdctl" },
         async (client) => {
           // Like etcdctl, keep retrying during an outage for as long as the lease may still be alive.
-          let aliveUntil = -Infinity;
+          let leaseExpiresAt = -Infinity;
           for (;;) {
-            const { result: renewal, header } = await retryUntilDeadline(aliveUntil, () =>
+            const { result: renewal, header } = await retryUntilDeadline(leaseExpiresAt, () =>
               withHeader((options) => client.keepAliveOnce(id, options)),
             );
             if (renewal.ttlSeconds <= 0) break;
-            aliveUntil = performance.now() + renewal.ttlSeconds * 1000;
+            leaseExpiresAt = performance.now() + renewal.ttlSeconds * 1000;
             process.stdout.write(renderRenewal(renewal, format, header));
             if (flags.once === true) return;
             await pause((renewal.ttlSeconds * 1000) / 3);
@@ -90,8 +90,8 @@ function timeToLiveCommand(): Command {
     .description("show the remaining time of a lease")
     .argument("<lease>", "the lease's id in hexadecimal")
     .option("--keys", "also show the keys attached to the lease")
-    .action(async (lease: string, flags: OutputFlags & { readonly keys?: boolean }) => {
-      const id = parseLeaseId("lease", lease);
+    .action(async (leaseIdText: string, flags: OutputFlags & { readonly keys?: boolean }) => {
+      const id = parseLeaseId("lease", leaseIdText);
       const includesKeys = flags.keys ?? false;
       await printCall(
         flags,

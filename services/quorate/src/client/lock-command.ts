@@ -28,15 +28,15 @@ export function lockCommand(dialect: Dialect): Command {
     .argument("<name>", "", argToBytes)
     .argument("[command...]", "command after --, whose exit code is returned")
     .option("--ttl <seconds>", "time until the lock is released if this process crashes", "10")
-    .action(async (name: Uint8Array, command: readonly string[], flags: LockFlags) => {
-      if (dialect === "quorate" && name.length === 0) throw usageError("The name of the lock is empty.");
+    .action(async (lockName: Uint8Array, command: readonly string[], flags: LockFlags) => {
+      if (dialect === "quorate" && lockName.length === 0) throw usageError("The name of the lock is empty.");
       if (dialect === "quorate" && command.length === 0 && process.argv.at(-1) === "--")
         throw usageError("The command after -- is missing. To hold the lock until Ctrl-C, leave -- out.");
       const format = parseOutputFormat(flags.writeOut);
       const ttlSeconds = wholeNumber("--ttl", flags.ttl, { min: -Infinity });
       process.exitCode = await withClient({ ...flags, followsQuorum: true }, (client) =>
         interruptible(async (signal) => {
-          await using lock = await client.mutex(name, { ttlSeconds }).lock({ signal });
+          await using lock = await client.mutex(lockName, { ttlSeconds }).lock({ signal });
           const [program, ...args] = command;
           if (program === undefined) await holdUntilLost(client, lock, format, signal);
           const exitCode = program === undefined ? 0 : await runUnderLock(lock, [program, ...args], dialect);

@@ -22,37 +22,30 @@ export interface ProcessEntry {
   readonly isInForeground: boolean;
 }
 
+/** The Linux `prctl` option that makes a process adopt its orphaned descendants. */
 const PR_SET_CHILD_SUBREAPER = 36;
+/** The `waitpid` flag for returning at once if the child hasn't exited. */
 const WNOHANG = 1;
 
-/**
- * The watchdog's shell script. The script waits for a line on standard input. If the input ends without a
- * line, `quorate lock` has been killed. The script then kills all processes that have the environment
- * variable given in `$0`. It does so three times, to catch processes that were started meanwhile.
- */
+/** The shell script of the watchdog, a helper process that kills the locked command if `quorate lock` itself is killed. The script waits for a line on standard input. If the input ends without a line, `quorate lock` has been killed. The script then kills all processes that have the environment variable given in `$0`. It does so three times, to catch processes that were started meanwhile. */
 const WATCHDOG_SCRIPT = `read -r line || for round in 1 2 3; do
   kill -KILL $(grep -lzxF "$0" /proc/[0-9]*/environ | cut -d/ -f3)
 done`;
 
 /** Tracks the child processes that the current process starts from now on, with all their descendants. */
 export class ProcessTree implements Disposable {
-  /**
-   * Variables to add to the command's environment. The watchdog finds the command's processes by these
-   * variables, because the processes have no common parent once this process has been killed.
-   */
+  /** A marker variable to add to the environment of the command that `quorate lock` runs. If this process is killed, the command's processes have no common parent any more. A watchdog process then finds them by this variable, and kills them. */
   readonly environment: Readonly<Record<string, string>>;
-  readonly #cleanUp = new DisposableStack();
-  /**
-   * The pids of child processes that don't belong to the command: the watchdog, and for example the `tee` of
-   * a shell's `> >(tee log)`.
-   */
+  readonly #cleanupStack = new DisposableStack();
+  /** The pids of the children that this process had before it started the command. Examples are the watchdog process, and the `tee` that a shell starts for `> >(tee log)`. */
   readonly #unrelatedChildPids: ReadonlySet<number>;
   /**
    * The processes that the previous scan found. On systems other than Linux, `init` adopts orphans, so they
    * can be found only through this list.
    */
-  #lastScan: readonly ProcessEntry[] = [];
+  #lastScannedProcesses: readonly ProcessEntry[] = [];
   #ownProcess: ProcessEntry | undefined;
+  /** Collects the exit status of an adopted orphan. Set only if this process is a subreaper, which needs Linux. */
   #reapZombie: ((pid: number) => void) | undefined;
 
   constructor() {
@@ -85,7 +78,7 @@ export class ProcessTree implements Disposable {
       ({ pid }) => !this.#unrelatedChildPids.has(pid),
     );
     const previouslySeenPids = new Set(
-      this.#reapZombie === undefined ? this.#lastScan.map(({ pid }) => pid) : [],
+      this.#reapZombie === undefined ? this.#lastScannedProcesses.map(({ pid }) => pid) : [],
     );
     const descendants = new Set([
       ...children,
@@ -94,12 +87,12 @@ export class ProcessTree implements Disposable {
     for (const { pid } of descendants)
       for (const child of childrenByParentPid.get(pid) ?? []) descendants.add(child);
     for (const { pid, isZombie } of children) if (isZombie && pid !== commandPid) this.#reapZombie?.(pid);
-    this.#lastScan = [...descendants].filter(({ isZombie }) => !isZombie);
-    return this.#lastScan;
+    this.#lastScannedProcesses = [...descendants].filter(({ isZombie }) => !isZombie);
+    return this.#lastScannedProcesses;
   }
 
   [Symbol.dispose](): void {
-    this.#cleanUp.dispose();
+    this.#cleanupStack.dispose();
   }
 
   #adoptOrphans(): void {
@@ -124,7 +117,7 @@ export class ProcessTree implements Disposable {
     // In a container image without a shell, the watchdog can't start. That error is ignored, because the
     // command stops when the container stops.
     for (const emitter of [watchdog, watchdog.stdin]) emitter.on("error", () => undefined);
-    this.#cleanUp.defer(() => void watchdog.stdin.end("\n"));
+    this.#cleanupStack.defer(() => void watchdog.stdin.end("\n"));
   }
 }
 
@@ -158,23 +151,23 @@ function listProcesses(): ProcessEntry[] {
 }
 
 function readProcStat(pid: string): ProcessEntry | [] {
-  let stat: string;
+  let statText: string;
   try {
-    stat = readFileSync(`/proc/${pid}/stat`, "latin1");
+    statText = readFileSync(`/proc/${pid}/stat`, "latin1");
   } catch {
     return []; // the process has just exited
   }
   // In /proc/PID/stat, the program's name in parentheses comes before these fields. The name may contain any
   // character, so search for the last ")".
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  const [state, parent, group, session, , foregroundGroup] = fields;
+  const fields = statText.slice(statText.lastIndexOf(")") + 2).split(" ");
+  const [state, parentPid, processGroup, session, , foregroundGroup] = fields;
   const threadCount = Number(fields[17]);
   return {
     pid: Number(pid),
-    parentPid: Number(parent),
+    parentPid: Number(parentPid),
     session: Number(session),
     // `state` describes only the main thread, which may exit before the other threads.
     isZombie: state === "Z" && threadCount <= 1,
-    isInForeground: group === foregroundGroup,
+    isInForeground: processGroup === foregroundGroup,
   };
 }

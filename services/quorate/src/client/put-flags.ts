@@ -16,13 +16,13 @@ export interface PutFlags {
  * @throws {CommandError} The flags contradict each other or the value.
  */
 export function putOptions(flags: PutFlags, value: Uint8Array | undefined): PutOptions {
-  const { prevKv: previous = false, ignoreValue = false, ignoreLease = false } = flags;
+  const { prevKv: returnsPrevious = false, ignoreValue = false, ignoreLease = false } = flags;
   if (ignoreValue && value !== undefined)
     throw usageError("--ignore-value keeps the value of the key. Leave out the new one.");
   const lease = flags.lease === undefined ? 0n : parseLeaseId("--lease", flags.lease);
   if (ignoreLease && lease !== 0n)
     throw usageError("--ignore-lease and --lease exclude one another.", ToolExit.FAILED);
-  return { ...(lease !== 0n && { lease }), previous, ignoreValue, ignoreLease };
+  return { ...(lease !== 0n && { lease }), previous: returnsPrevious, ignoreValue, ignoreLease };
 }
 
 /**

@@ -15,14 +15,17 @@ import { wholeNumber } from "../terminal/whole-number";
 import { bytesToArg } from "../terminal/arg-bytes";
 import type { Dialect } from "./dialect";
 
+/** The flags that extend a key to a range of keys. */
 export interface KeyFlags {
   readonly prefix?: boolean;
   readonly fromKey?: boolean;
   readonly rangeEnd?: Bytes;
+  /** Confirms that the key means exactly one key, although it looks like a prefix or a pattern. */
   readonly exact?: boolean;
 }
 
 export interface DeleteFlags extends KeyFlags {
+  /** Confirms that the second argument is the end of a range to delete. */
   readonly range?: boolean;
   readonly all?: boolean;
 }
@@ -59,13 +62,13 @@ const SORT_TARGETS: Readonly<Record<string, SortTarget>> = {
 /**
  * Returns the key range that a key and the range flags select.
  *
- * @param end The argument after the key.
- * @throws {CommandError} `end` and the flags contradict each other, or the key is empty.
+ * @param rangeEndArgument The argument after the key.
+ * @throws {CommandError} `rangeEndArgument` and the flags contradict each other, or the key is empty.
  */
-export function keyRange(key: Bytes, flags: KeyFlags, end?: Bytes): KeyRange {
-  if (end !== undefined && flags.rangeEnd !== undefined)
+export function keyRange(key: Bytes, flags: KeyFlags, rangeEndArgument?: Bytes): KeyRange {
+  if (rangeEndArgument !== undefined && flags.rangeEnd !== undefined)
     throw usageError("The end of the range is given twice.");
-  const rangeEnd = end ?? flags.rangeEnd;
+  const rangeEnd = rangeEndArgument ?? flags.rangeEnd;
   const rangeSelectors = [flags.prefix === true, flags.fromKey === true, rangeEnd !== undefined].filter(
     Boolean,
   );
@@ -101,13 +104,13 @@ export function refusePrefixAsKey({ start, end }: KeyRange, { exact }: KeyFlags)
 /**
  * Returns the key range that `del` deletes.
  *
- * @param end The argument after the key.
+ * @param rangeEndArgument The argument after the key.
  * @throws {CommandError} The arguments would delete more keys than they seem to name.
  */
 export function deletedRange(
   key: Bytes | undefined,
   flags: DeleteFlags,
-  end: Bytes | undefined,
+  rangeEndArgument: Bytes | undefined,
   dialect: Dialect,
 ): KeyRange {
   if (flags.all === true) {
@@ -116,13 +119,13 @@ export function deletedRange(
     return everyKey();
   }
   if (key === undefined) throw usageError("The key is missing.");
-  if (dialect === "etcdctl") return keyRange(key, flags, end);
+  if (dialect === "etcdctl") return keyRange(key, flags, rangeEndArgument);
   if (key.length === 0) throw usageError("The key is empty. To delete every key, give only --all.");
-  const rangeEnd = end ?? flags.rangeEnd;
+  const rangeEnd = rangeEndArgument ?? flags.rangeEnd;
   if (rangeEnd?.length === 0)
     throw usageError("The end of the range is empty. To delete a key and all after it, use --from-key.");
-  const range = keyRange(key, flags, end);
-  if (end !== undefined && flags.range !== true)
+  const range = keyRange(key, flags, rangeEndArgument);
+  if (rangeEndArgument !== undefined && flags.range !== true)
     throw usageError(
       "del takes one key. Delete each key by a del of its own, or add --range to delete all keys from the first up to the second.",
     );

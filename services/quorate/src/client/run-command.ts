@@ -10,10 +10,7 @@ import { ProcessTree } from "./process-tree";
 const FORWARDED_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 const LOCK_CHECK_INTERVAL_MS = 50;
 const BACKGROUND_SCAN_INTERVAL_MS = 200;
-/**
- * Time between SIGTERM and SIGKILL for the processes that an interrupted command leaves behind. The lock is
- * held meanwhile.
- */
+/** How long leftover processes get between SIGTERM and SIGKILL. These are the processes that still run after the command was interrupted and has exited. The lock stays held during this time. */
 const LEFTOVER_PROCESS_GRACE_MS = 5000;
 /** The maximum time between SIGTERM and SIGKILL when the lock has been lost or is about to expire. */
 const LOCK_LOSS_GRACE_MS_MAX = 1000;
@@ -21,11 +18,9 @@ const LOCK_LOSS_GRACE_MS_MAX = 1000;
 type Lock = Pick<HeldLock, "keyText" | "lost" | "remainingMs">;
 
 export interface RunOptions {
+  /** Variables to add to the command's environment. */
   readonly environment: Readonly<Record<string, string>>;
-  /**
-   * Whether to wait for the background processes of a command that has exited by itself. Daemons, which have
-   * left the session, are never waited for.
-   */
+  /** Whether to wait for background processes that the command leaves behind when it exits normally. Daemons are never waited for. They are recognized by having left this process's session. */
   readonly awaitsBackground: boolean;
 }
 
@@ -42,10 +37,10 @@ export async function runCommand(
   lock: Lock,
   { environment, awaitsBackground }: RunOptions,
 ): Promise<number> {
-  using tree = new ProcessTree();
-  const env = { ...process.env, ...environment, ...tree.environment };
+  using processTree = new ProcessTree();
+  const env = { ...process.env, ...environment, ...processTree.environment };
   const child = spawn(program, args, { stdio: "inherit", env });
-  using command = new RunningCommand(child, tree, lock);
+  using runningCommand = new RunningCommand(child, processTree, lock);
   try {
     await once(child, "exit");
   } catch (cause) {
@@ -53,10 +48,10 @@ export async function runCommand(
     const reason = code === "ENOENT" ? "there is no such program" : describeFileError(cause);
     throw new CommandError(`Cannot run ${program}: ${reason}.`, 1, { cause });
   }
-  const signal = await command.waitForDescendants(awaitsBackground);
+  const interruptingSignal = await runningCommand.waitForDescendants(awaitsBackground);
   // If a signal has interrupted the command's background processes, report a failure even though the command
   // itself exited with 0.
-  if (child.exitCode === 0 && signal !== undefined) return signalExitCode(signal);
+  if (child.exitCode === 0 && interruptingSignal !== undefined) return signalExitCode(interruptingSignal);
   return child.exitCode ?? signalExitCode(child.signalCode ?? "SIGKILL");
 }
 
@@ -65,7 +60,8 @@ export async function runCommand(
  * pass to another holder.
  */
 class RunningCommand implements Disposable {
-  readonly #cleanUp = new DisposableStack();
+  readonly #cleanupStack = new DisposableStack();
+  /** The time between SIGTERM and SIGKILL if the lock is lost. The command also gets SIGTERM when less than this time of the lease is left. */
   readonly #lockLossGraceMs: number;
   /** The last signal that this process got. */
   #receivedSignal: NodeJS.Signals | undefined;
@@ -82,12 +78,11 @@ class RunningCommand implements Disposable {
     private readonly tree: ProcessTree,
     private readonly lock: Lock,
   ) {
-    // The lock's lease is renewed when two thirds of its TTL are left. The grace period takes at most a sixth
-    // of the TTL, so that most of the remaining time is available for retries during a leader failover.
+    // The lock's lease is renewed when two thirds of its TTL are left. A renewal may need retries during a leader failover, and the command must be stopped one grace period before the lease expires. So the grace period is at most a sixth of the TTL, which leaves most of the time for the retries.
     this.#lockLossGraceMs = Math.min(LOCK_LOSS_GRACE_MS_MAX, lock.remainingMs / 6);
     for (const signal of FORWARDED_SIGNALS) this.#onSignal(signal, () => this.#forwardSignal(signal));
     this.#onSignal("SIGCHLD", () => void tree.scanRunning(child.pid));
-    this.#cleanUp.use(setInterval(() => this.#checkLock(), LOCK_CHECK_INTERVAL_MS));
+    this.#cleanupStack.use(setInterval(() => this.#checkLock(), LOCK_CHECK_INTERVAL_MS));
   }
 
   /**
@@ -101,14 +96,14 @@ class RunningCommand implements Disposable {
     const wasInterrupted = this.#receivedSignal !== undefined;
     // A process that forks and exits during a scan of the process list can hide its child from that scan. So
     // wait for two empty scans in a row.
-    for (let emptyScans = 0, pauseCount = 0; emptyScans < 2;) {
+    for (let emptyScansInARow = 0, pauseCount = 0; emptyScansInARow < 2;) {
       if (this.#receivedSignal !== undefined || this.child.signalCode !== null)
         this.#terminateWithin(LEFTOVER_PROCESS_GRACE_MS);
       const isStopping = this.#sigkillDeadline < Infinity;
       const remainingProcesses = this.tree
         .scanRunning(this.child.pid)
         .filter(({ session }) => isStopping || (awaitsBackground && session === this.tree.self?.session));
-      emptyScans = remainingProcesses.length === 0 ? emptyScans + 1 : 0;
+      emptyScansInARow = remainingProcesses.length === 0 ? emptyScansInARow + 1 : 0;
       if (remainingProcesses.length === 0) continue;
       if (pauseCount === 1 && !isStopping) {
         const pids = remainingProcesses.map(({ pid }) => pid).join(", ");
@@ -120,21 +115,19 @@ class RunningCommand implements Disposable {
       pauseCount += 1;
     }
     if (this.#lockLossMessage === undefined) return wasInterrupted ? undefined : this.#receivedSignal;
-    // If the lock is about to expire, wait until it is lost or renewed. Otherwise the caller would try to
-    // release the lock while the cluster is unreachable, and the resulting error would hide the error thrown
-    // below.
+    // If the lock is about to expire, the cluster is probably unreachable. So wait until the lock is lost or renewed. Otherwise the caller's attempt to release the lock would fail, and that error would hide the one thrown below.
     while (!this.lock.lost.aborted && this.lock.remainingMs < this.#lockLossGraceMs)
       await pause(LOCK_CHECK_INTERVAL_MS);
     throw new CommandError(this.#lockLossMessage);
   }
 
   [Symbol.dispose](): void {
-    this.#cleanUp.dispose();
+    this.#cleanupStack.dispose();
   }
 
   #onSignal(signal: NodeJS.Signals, listener: () => void): void {
     process.on(signal, listener);
-    this.#cleanUp.defer(() => void process.off(signal, listener));
+    this.#cleanupStack.defer(() => void process.off(signal, listener));
   }
 
   /**
@@ -178,8 +171,8 @@ class RunningCommand implements Disposable {
     const descendants = this.tree.scanRunning(this.child.pid).filter(({ pid }) => pid !== this.child.pid);
     // Use `process.kill`, because `child.kill` would emit a permission error as an `error` event, which is
     // reported as a failure to start the command.
-    const isAlive = this.child.exitCode === null && this.child.signalCode === null;
-    for (const { pid } of isAlive ? [this.child, ...descendants] : descendants) {
+    const isCommandRunning = this.child.exitCode === null && this.child.signalCode === null;
+    for (const { pid } of isCommandRunning ? [this.child, ...descendants] : descendants) {
       try {
         if (pid !== undefined) process.kill(pid, signal);
       } catch {

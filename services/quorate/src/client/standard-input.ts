@@ -10,13 +10,13 @@ const TXN_BLOCK_TITLES = [
   "success requests (get, put, del):",
   "failure requests (get, put, del):",
 ];
-/** The largest value that a member's `--max-request-bytes` can allow. */
+/** The maximum size of a value on standard input. No member accepts more, even with the highest `--max-request-bytes`. */
 const VALUE_BYTES_MAX = 16 * 2 ** 20;
 /**
  * The maximum size of a transaction's text. It is four times the maximum value, because an escaped byte
  * (`\xNN`) takes four characters.
  */
-const TEXT_BYTES_MAX = 4 * VALUE_BYTES_MAX;
+const TXN_TEXT_BYTES_MAX = 4 * VALUE_BYTES_MAX;
 /** The approximate memory overhead of one stored line, in addition to its text. */
 const LINE_OVERHEAD_BYTES = 64;
 
@@ -42,24 +42,24 @@ export async function readValue(): Promise<Uint8Array> {
  */
 export async function readTransaction(isInteractive: boolean): Promise<string> {
   if (!isInteractive && !process.stdin.isTTY)
-    return transactionText(await readSmallStream(process.stdin, TEXT_BYTES_MAX).catch(rethrowInputError));
+    return transactionText(await readSmallStream(process.stdin, TXN_TEXT_BYTES_MAX).catch(rethrowInputError));
   const lines: string[] = [];
-  const titles = isInteractive ? [...TXN_BLOCK_TITLES] : [];
-  const printTitle = (): void => {
-    const title = titles.shift();
+  const remainingTitles = isInteractive ? [...TXN_BLOCK_TITLES] : [];
+  const printNextTitle = (): void => {
+    const title = remainingTitles.shift();
     if (title !== undefined) process.stdout.write(`${title}\n`);
   };
   let finishedBlockCount = 0;
   let totalBytes = 0;
-  printTitle();
+  printNextTitle();
   for await (const line of inputLines()) {
     totalBytes += line.length + LINE_OVERHEAD_BYTES;
-    if (totalBytes > TEXT_BYTES_MAX) rethrowInputError(new FileTooLargeError(TEXT_BYTES_MAX, "it"));
+    if (totalBytes > TXN_TEXT_BYTES_MAX) rethrowInputError(new FileTooLargeError(TXN_TEXT_BYTES_MAX, "it"));
     lines.push(line);
     if (trimGoSpace(line) !== "") continue;
     finishedBlockCount += 1;
     if (finishedBlockCount === TXN_BLOCK_TITLES.length) break;
-    printTitle();
+    printNextTitle();
   }
   return lines.join("\n");
 }
@@ -70,7 +70,7 @@ export async function readTransaction(isInteractive: boolean): Promise<string> {
  *
  * @throws {CommandError} A line is too long.
  */
-export async function* inputLines(bytesMax: number = TEXT_BYTES_MAX): AsyncGenerator<string> {
+export async function* inputLines(bytesMax: number = TXN_TEXT_BYTES_MAX): AsyncGenerator<string> {
   try {
     for await (const line of readSmallLines(process.stdin, bytesMax)) yield bytesToArg(line);
   } catch (error) {

@@ -51,8 +51,8 @@ export function splitLine(line: string): string[] {
 export function unquote(arg: string): string {
   if (!/^["']/.test(arg)) return arg;
   if (!QUOTED_ARG_PATTERN.test(arg)) throw usageError(`The quote of ${arg} is not closed at its end.`);
-  const inner = arg.slice(1, -1);
-  return arg.startsWith("'") ? inner : inner.replace(GO_ESCAPE_PATTERN, decodeEscape);
+  const textInsideQuotes = arg.slice(1, -1);
+  return arg.startsWith("'") ? textInsideQuotes : textInsideQuotes.replace(GO_ESCAPE_PATTERN, decodeEscape);
 }
 
 function decodeEscape(

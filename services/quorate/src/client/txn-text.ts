@@ -26,6 +26,7 @@ import {
 import { trimGoSpace, unquote, splitLine } from "./txn-args";
 import { wholeNumber } from "../terminal/whole-number";
 
+/** The options for parsing the text of a transaction. */
 export interface TransactionRules {
   readonly dialect: Dialect;
   /**
@@ -40,10 +41,7 @@ export interface TransactionRules {
   readonly keepsLease?: KeepsLease;
 }
 
-/**
- * Decodes the bytes of a transaction file as an editor may have saved it. UTF-16 is converted. Otherwise all
- * bytes are preserved, except that CR is treated as the line ending if the file contains no LF.
- */
+/** Decodes the bytes of a transaction file, which an editor may have saved in various forms. UTF-16 is converted. In any other file all bytes are preserved, with one exception: if the file has no LF, each CR becomes an LF. */
 export function transactionText(bytes: Buffer): string {
   if (detectTextEncoding(bytes) !== "utf-8") return decodeTextFile(bytes);
   const text = bytesToArg(bytes);
@@ -76,7 +74,7 @@ export function parseTransaction(
     if (line !== "") blocks.at(-1)!.push(line);
     else blocks.push([]);
   }
-  const [conditions = [], then = [], otherwise = [], ...extraBlocks] = blocks;
+  const [conditionLines = [], successLines = [], failureLines = [], ...extraBlocks] = blocks;
   const firstExtraLine = extraBlocks.flat()[0];
   if (firstExtraLine !== undefined) {
     throw usageError(
@@ -85,12 +83,12 @@ export function parseTransaction(
     );
   }
   const plan = {
-    conditions: parseLines(conditions, parseCondition),
-    then: parseLines(then, (line) => parseOperation(line, rules)),
-    otherwise: parseLines(otherwise, (line) => parseOperation(line, rules)),
+    conditions: parseLines(conditionLines, parseCondition),
+    then: parseLines(successLines, (line) => parseOperation(line, rules)),
+    otherwise: parseLines(failureLines, (line) => parseOperation(line, rules)),
   };
   const elseOnlyWriteLine =
-    then.length === 0 ? otherwise.find((line) => splitLine(line)[0] !== "get") : undefined;
+    successLines.length === 0 ? failureLines.find((line) => splitLine(line)[0] !== "get") : undefined;
   if (elseOnlyWriteLine !== undefined && rules.dialect === "quorate" && rules.elseOnly !== true)
     throw usageError(
       `txn: "${elseOnlyWriteLine}" follows two empty lines, so it would run only if a condition fails. Remove one of them, or add --else-only.`,
@@ -118,13 +116,13 @@ const CONDITION_PATTERN =
   /^(\w+)\s*\(\s*("[^"\\]*(?:\\.[^"\\]*)*"|'[^']*'|`[^`]*`|[^"()\s]+)\s*\)\s*(=|!=|<|>)\s*([^\s=<>].*)$/s;
 
 function parseCondition(line: string): Condition {
-  const [, target, quotedKey = "", operatorText, quotedValue = ""] = CONDITION_PATTERN.exec(line) ?? [];
-  if (target === undefined)
+  const [, comparedField, quotedKey = "", operatorText, quotedValue = ""] = CONDITION_PATTERN.exec(line) ?? [];
+  if (comparedField === undefined)
     throw usageError('This is not a condition like mod("key") = "0", with =, !=, < or >.');
   const key = argToBytes(unquoteOperand(quotedKey));
   const operator = operatorText as CompareOperator;
   const value = unquoteOperand(quotedValue);
-  switch (target.toLowerCase()) {
+  switch (comparedField.toLowerCase()) {
     case "ver":
     case "version":
       return compare.version(key, operator, wholeNumber("The value", value, { min: -Infinity }));
@@ -140,7 +138,7 @@ function parseCondition(line: string): Condition {
     case "lease":
       return compare.lease(key, operator, parseLeaseId("The value", value));
     default:
-      throw usageError(`"${target}" in this condition is not one of version, create, mod, value, lease.`);
+      throw usageError(`"${comparedField}" in this condition is not one of version, create, mod, value, lease.`);
   }
 }
 
@@ -152,11 +150,8 @@ function unquoteOperand(text: string): string {
   return /^`([^`]*)`$/.exec(text)?.[1] ?? unquote(text);
 }
 
-/**
- * The flags of a transaction's operations that take a value, as in `--limit=5` or `--limit 5`. All other
- * flags are booleans, as in `--prefix` or `--prefix=false`.
- */
-const VALUE_FLAGS = new Set([
+/** The flags that take a value, as in `--limit=5` or `--limit 5`, in a transaction's operations. All other flags of an operation are booleans, as in `--prefix` or `--prefix=false`. */
+const FLAGS_WITH_VALUE = new Set([
   "lease",
   "limit",
   "rev",
@@ -165,6 +160,7 @@ const VALUE_FLAGS = new Set([
   "consistency",
   ...REVISION_BOUND_FLAGS,
 ]);
+/** For each operation of a transaction, the flags that etcdctl accepts. */
 const OPERATION_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
   ["put", ["lease", "prev-kv", "ignore-value", "ignore-lease"]],
   [
@@ -184,29 +180,29 @@ const OPERATION_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
   ],
   ["del", ["prefix", "from-key", "prev-kv", "range"]],
 ]);
-/** The flags that etcdctl lacks. */
+/** For each operation of a transaction, the additional flags that only `quorate txn` accepts. */
 const QUORATE_ONLY_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
   ["get", ["exact"]],
   ["del", ["exact", "all"]],
 ]);
 
 function parseOperation(line: string, { dialect, keepsLease }: TransactionRules): Operation {
-  const [verb = "", ...args] = splitLine(line);
-  const etcdctlFlags = OPERATION_FLAGS.get(verb);
+  const [operationName = "", ...args] = splitLine(line);
+  const etcdctlFlags = OPERATION_FLAGS.get(operationName);
   if (etcdctlFlags === undefined) throw usageError("It does not begin with put, get or del.");
-  const allowedFlags = [...etcdctlFlags, ...((dialect === "quorate" && QUORATE_ONLY_FLAGS.get(verb)) || [])];
+  const allowedFlags = [...etcdctlFlags, ...((dialect === "quorate" && QUORATE_ONLY_FLAGS.get(operationName)) || [])];
   const { flags, positional, flagLikeArg } = splitArgs(args, allowedFlags);
   const [key, valueOrRangeEnd, ...extraArgs] = positional.map(argToBytes);
   if (extraArgs.length > 0) throw usageError("It has too many words. Put text with spaces in quotes.");
   // Reject a misspelt flag such as `-prefix`, which would otherwise be taken as a bound of a key range.
-  if (verb !== "put" && valueOrRangeEnd !== undefined && flagLikeArg !== undefined)
+  if (operationName !== "put" && valueOrRangeEnd !== undefined && flagLikeArg !== undefined)
     throw usageError(`${flagLikeArg} is not a flag. If it is a key, write -- before it.`);
-  if (verb === "del")
+  if (operationName === "del")
     return operation.deleteRange(deletedRange(key, flags, valueOrRangeEnd, dialect), {
       previous: flags.prevKv ?? false,
     });
   if (key === undefined) throw usageError("It names no key.");
-  if (verb === "put") {
+  if (operationName === "put") {
     if (valueOrRangeEnd === undefined && flags.ignoreValue !== true) throw usageError("It names no value.");
     const keepsCurrentLease = keepsLeaseByDefault(flags, dialect) && keepsLease?.(key) === true;
     return operation.put(key, valueOrRangeEnd ?? "", {
@@ -238,17 +234,17 @@ function splitArgs(args: readonly string[], allowedFlags: readonly string[]): Sp
     }
     if (!allowedFlags.includes(name))
       throw usageError(`--${name} is not one of --${allowedFlags.join(", --")}.`);
-    const isValueInNextArg = value === undefined && VALUE_FLAGS.has(name);
+    const isValueInNextArg = value === undefined && FLAGS_WITH_VALUE.has(name);
     if (isValueInNextArg) index += 1;
-    const field = name.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase());
-    flags[field] = flagValue(name, isValueInNextArg ? (args[index] ?? "") : value);
+    const camelCaseName = name.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase());
+    flags[camelCaseName] = parseFlagValue(name, isValueInNextArg ? (args[index] ?? "") : value);
   }
   const flagLikeArg = positional.find((arg) => /^-./s.test(arg));
   return { flags, positional: [...positional, ...args.slice(index + 1)], flagLikeArg };
 }
 
-function flagValue(name: string, text = "true"): string | boolean {
-  const value = VALUE_FLAGS.has(name) ? unquote(text) : goBoolean(text);
+function parseFlagValue(name: string, text = "true"): string | boolean {
+  const value = FLAGS_WITH_VALUE.has(name) ? unquote(text) : goBoolean(text);
   if (value === undefined) throw usageError(`--${name} "${text}" is neither true nor false.`);
   return value;
 }

@@ -14,6 +14,7 @@ import type { DifferenceFlags } from "../output/differences";
 export interface VersionView extends KeyVersion {
   /** The comparison with the previous version of the key, if both versions were written by puts. */
   readonly comparison?: Comparison | undefined;
+  /** For a Kubernetes object, who wrote this version, if that is known. */
   readonly writer?: string | undefined;
   /** The readable lines that are shown instead of the value's bytes. */
   readonly lines?: readonly string[] | undefined;
@@ -60,35 +61,35 @@ function putView(
   const creationChange = isNew
     ? describeChange({ key, before: undefined, after: value }, compareOptions)
     : undefined;
-  const object = describeObject(key, value, { ...options, revision });
-  const isHidden = object?.hasHidden === true;
+  const objectDescription = describeObject(key, value, { ...options, revision });
+  const isHidden = objectDescription?.hasHidden === true;
   // An application may store a Kubernetes manifest as JSON under its own key. Such a value isn't treated as a
   // Kubernetes object, unless it contains a Secret.
   const isKubernetes =
-    object !== undefined &&
+    objectDescription !== undefined &&
     (isHidden || parseRegistryKey(key) !== undefined || decodeValue(value).format !== "json");
   const isStructuredValue =
     comparison?.differences.some(({ path, lines }) => path !== "" || lines !== undefined) === true;
   const showsDifferences =
     options.full !== true &&
-    (isKubernetes ? object.text !== "" : isStructuredValue && options.isHumanReadable);
-  const fullLines = isKubernetes ? (object.text.trimEnd() || `(${object.title})`).split("\n") : undefined;
+    (isKubernetes ? objectDescription.text !== "" : isStructuredValue && options.isHumanReadable);
+  const wholeObjectLines = isKubernetes ? (objectDescription.text.trimEnd() || `(${objectDescription.title})`).split("\n") : undefined;
   return {
     ...version,
     keyValue: isHidden ? withoutValue(keyValue) : keyValue,
     comparison,
     writer: isKubernetes ? (comparison ?? creationChange)?.writer : undefined,
-    lines: showsDifferences && comparison !== undefined ? comparisonLines(comparison) : fullLines,
+    lines: showsDifferences && comparison !== undefined ? comparisonLines(comparison) : wholeObjectLines,
     isHidden,
   };
 }
 
-function comparisonLines({ differences, note, noiseCount }: Comparison): string[] {
-  const fieldCountText = noiseCount === 1 ? "1 field" : `${noiseCount} fields`;
+function comparisonLines({ differences, note, noiseCount: bookkeepingFieldCount }: Comparison): string[] {
+  const fieldCountText = bookkeepingFieldCount === 1 ? "1 field" : `${bookkeepingFieldCount} fields`;
   return [
     ...(note === undefined ? [] : [`(${note})`]),
     ...differences.flatMap(differenceLines),
-    ...(noiseCount > 0 && differences.length === 0
+    ...(bookkeepingFieldCount > 0 && differences.length === 0
       ? [`(only ${fieldCountText} of status or bookkeeping; see --show-noise)`]
       : []),
   ].map((line) => `    ${line}`);

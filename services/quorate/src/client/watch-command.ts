@@ -36,12 +36,12 @@ export function watchCommand(): Command {
     .option("--rev <revision>", "start at this revision")
     .option("--prev-kv", "also print the key and value before each change")
     .addOption(exactOption())
-    .action((key: Uint8Array, end: Uint8Array | undefined, flags: WatchFlags) => {
-      if (end !== undefined && process.argv.at(-2) === "--")
+    .action((key: Uint8Array, rangeEnd: Uint8Array | undefined, flags: WatchFlags) => {
+      if (rangeEnd !== undefined && process.argv.at(-2) === "--")
         throw usageError(
           "watch runs no command: pipe its output into one, or use `etcdctl watch`. For the end of a range, write --range-end=KEY.",
         );
-      const range = keyRange(key, flags, end);
+      const range = keyRange(key, flags, rangeEnd);
       refusePrefixAsKey(range, flags);
       return printEvents(range, flags);
     });

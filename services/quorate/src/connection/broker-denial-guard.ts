@@ -1,9 +1,6 @@
 import { CommandError } from "../terminal/command-error";
 
-/**
- * Matches a NATS inbox subject. Every user may subscribe to its inbox in its own cluster, so a denied inbox
- * suggests that the cluster name is wrong.
- */
+/** Matches the NATS subject of an inbox, on which a client receives responses. The subject contains the cluster's name. Every user may subscribe to its inbox in its own cluster, so a denied inbox suggests that the user gave the wrong cluster name. */
 const INBOX_SUBJECT_PATTERN = /^quorate\.[^.]+\.inbox\./;
 
 /**
@@ -11,10 +8,10 @@ const INBOX_SUBJECT_PATTERN = /^quorate\.[^.]+\.inbox\./;
  * response that never comes. A denied request has changed nothing.
  */
 export class BrokerDenialGuard {
-  readonly #denial = Promise.withResolvers<never>();
+  readonly #rejectedOnDenial = Promise.withResolvers<never>();
 
   constructor() {
-    this.#denial.promise.catch(() => undefined); // avoid an unhandled rejection if nobody waits in `guard`
+    this.#rejectedOnDenial.promise.catch(() => undefined); // avoid an unhandled rejection if nobody waits in `guard`
   }
 
   /** Call this with each subject that the broker refuses. */
@@ -26,7 +23,7 @@ export class BrokerDenialGuard {
         : "") +
       "Run the command on the machine of a member, as a user who may read its data directory: --data-dir DIR. Or give the secret of a user who may: --broker-credentials FILE. " +
       "A member keeps it in broker/admin.nkey, and that for `backup now --target` in broker/backup.nkey.";
-    this.#denial.reject(new CommandError(message));
+    this.#rejectedOnDenial.reject(new CommandError(message));
   }
 
   /**
@@ -36,6 +33,6 @@ export class BrokerDenialGuard {
    * @throws The errors of `operation`.
    */
   guard<T>(operation: Promise<T>): Promise<T> {
-    return Promise.race([operation, this.#denial.promise]);
+    return Promise.race([operation, this.#rejectedOnDenial.promise]);
   }
 }

@@ -1,36 +1,26 @@
 import type { EndpointFlags } from "../endpoints/endpoint-flags";
 
+/** The flags that choose the cluster to connect to and the login, and the options that a command sets for its connection. */
 export interface ConnectionFlags extends EndpointFlags {
   readonly natsUrl?: string;
   readonly cluster?: string;
   readonly dataDir?: string;
+  /** The request timeout in seconds, as the user typed it. */
   readonly timeout?: string;
   readonly brokerCredentials?: string;
   readonly brokerTrustedCaFile?: string;
   readonly brokerCertFile?: string;
   readonly brokerKeyFile?: string;
-  /** A name, or `NAME:PASSWORD`. */
+  /** The user who logs in to the cluster: `NAME` or `NAME:PASSWORD`. */
   readonly user?: string;
   readonly password?: string;
-  /**
-   * Set by commands that must work while the cluster has no leader. The client may then log in without a
-   * leader, but such a login is valid only for the status and the cluster overview.
-   */
+  /** True if the command must work while the cluster has no leader. The client may then log in without a leader. Such a login is valid only for reading the status and the cluster overview. */
   readonly healthIsEnough?: boolean;
-  /**
-   * Set by long-running commands. Such a command switches to another broker if the current broker's member
-   * loses quorum. Other commands stay connected, so that they show what that member sees.
-   */
+  /** True if the client should switch to another broker when the member behind its current broker loses quorum. Long-running commands set this. Other commands stay connected, so that they show what that member sees. */
   readonly followsQuorum?: boolean;
-  /**
-   * True if the command may renew or revoke a shared lease, that is, a lease that the client library uses for
-   * several keys with a TTL.
-   */
+  /** True if the command may renew or revoke a shared lease. A shared lease is one that the client library has granted for several keys with a TTL. */
   readonly changesSharedLeases?: boolean;
-  /**
-   * Set by commands that request the cluster overview only to give advice. Such a command continues if the
-   * broker denies this user access to the overview.
-   */
+  /** True if the command requests the cluster overview only to give advice. The command then continues if the broker denies this user access to the overview. */
   readonly isOverviewOptional?: boolean;
 }
 
@@ -39,6 +29,7 @@ export interface ClusterAddress {
   readonly servers: string;
   readonly cluster: string;
   readonly timeoutMs: number;
+  /** True for a development cluster, which `quorate dev` runs. */
   readonly isDevelopment: boolean;
   readonly flags: ConnectionFlags;
   /**

@@ -26,7 +26,7 @@ const OVERVIEW_TIMEOUT_MS = 3000;
  * skipped.
  */
 const VERSION_CHECK_TIMEOUT_MS = 500;
-const LEADERLESS_LIMITS_TEXT =
+const WITHOUT_LEADER_NOTE =
   "Without a leader, this member answers only `get --consistency s`, and that only to clients that need no password.";
 
 /**
@@ -42,7 +42,7 @@ export async function leaderlessAdvice(client: Pick<QuorateClient, "inspection">
   const { text, remedy } =
     (overview && (blockedQuorumProblem(overview) ?? witnessErrorProblem(overview))) ??
     noLeaderProblem(overview?.members);
-  return { text, remedy: `${remedy} ${LEADERLESS_LIMITS_TEXT}` };
+  return { text, remedy: `${remedy} ${WITHOUT_LEADER_NOTE}` };
 }
 
 /**

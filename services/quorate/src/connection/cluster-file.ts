@@ -12,8 +12,8 @@ export const DATA_DIR_DEFAULT = ".quorate/dev";
  */
 export const CLUSTER_DEFAULT = "dev";
 
-const SERVICES = ["nats-server", "raft-node", "watch-fanout", "kv-gateway", "backup-agent"] as const;
-export type ServiceName = (typeof SERVICES)[number];
+const SERVICE_NAMES = ["nats-server", "raft-node", "watch-fanout", "kv-gateway", "backup-agent"] as const;
+export type ServiceName = (typeof SERVICE_NAMES)[number];
 
 /**
  * The contents of `cluster.json` in the data directory of a development cluster. The file lists the cluster's
@@ -23,7 +23,7 @@ export interface ClusterFile {
   readonly cluster: string;
   readonly natsUrl: string;
   readonly processes: readonly ClusterProcess[];
-  /** The supervisor's pid and the path of its control socket. Absent after the cluster was stopped. */
+  /** The process that supervises the cluster's processes: its pid, and the path of its control socket. Absent after the cluster was stopped. */
   readonly supervisor?: { readonly pid: number; readonly control: string };
 }
 
@@ -36,10 +36,7 @@ export interface ClusterProcess {
   readonly clientUrl?: string;
   readonly url?: string;
   readonly status: ProcessStatus;
-  /**
-   * The process's command line. It is used to recognize the process if it is still running after its
-   * supervisor was killed.
-   */
+  /** The process's command line. If the supervisor is killed, the process may keep running, and is then recognized by this command line. */
   readonly command: readonly string[];
 }
 
@@ -50,7 +47,7 @@ const CLUSTER_FILE_FORMAT: JsonFormat<ClusterFile> = {
     natsUrl: z.string(),
     processes: z.array(
       z.looseObject({
-        service: z.enum(SERVICES),
+        service: z.enum(SERVICE_NAMES),
         name: z.string(),
         status: z.custom<ProcessStatus>(),
         command: z.array(z.string()),
@@ -61,8 +58,8 @@ const CLUSTER_FILE_FORMAT: JsonFormat<ClusterFile> = {
   }),
 };
 
-export function writeClusterFile(dataDir: string, file: ClusterFile): void {
-  writeJsonFile(clusterFilePath(dataDir), CLUSTER_FILE_FORMAT, file, 0o644);
+export function writeClusterFile(dataDir: string, contents: ClusterFile): void {
+  writeJsonFile(clusterFilePath(dataDir), CLUSTER_FILE_FORMAT, contents, 0o644);
 }
 
 /**

@@ -26,35 +26,33 @@ import { clusterAt, isListening, localCluster, type DiscoveredCluster } from "./
 const DEFAULT_TIMEOUT_SECONDS = 5;
 
 /**
- * Returns the flags for connecting to etcd-style gRPC endpoints, with missing flags filled in from etcdctl's
- * environment variables. Returns `undefined` if the command connects through a NATS broker instead.
- * `ETCDCTL_ENDPOINTS` has low precedence, because people set it for a whole shell session, often to a more
- * important cluster.
+ * Returns the flags for connecting to etcd-style gRPC endpoints, with missing flags filled in from etcdctl's environment variables. Returns `undefined` if the command connects through a NATS broker instead.
+ *
+ * `ETCDCTL_ENDPOINTS` is used only if nothing selects a broker. People set that variable for a whole shell session, often to a more important cluster than the one that they mean now.
  *
  * @throws {CommandError} A flag that needs `--endpoints` is given without it.
  */
 export function resolveEndpointFlags(
   givenFlags: ConnectionFlags,
   env: NodeJS.ProcessEnv,
-  isDevelopmentRunning = runsDevelopmentCluster,
+  isDevClusterRunning = isDevClusterRunningHere,
 ): (ConnectionFlags & { readonly endpoints: string }) | undefined {
   const flags = { ...givenFlags, ...withEtcdctlVariables(givenFlags, env) };
   const { endpoints } = flags;
   const hasBrokerFlag = [...BROKER_FLAGS, "dataDir" as const].some((flag) => givenFlags[flag] !== undefined);
   const usesEndpoints =
     givenFlags.endpoints !== undefined ||
-    !(hasBrokerFlag || Object.keys(brokerFlagsFromEnv(env)).length > 0 || isDevelopmentRunning());
+    !(hasBrokerFlag || Object.keys(brokerFlagsFromEnv(env)).length > 0 || isDevClusterRunning());
   if (endpoints !== undefined && usesEndpoints) return { ...flags, endpoints };
-  const strayTlsFlag = (["cacert", "cert", "key", "insecureSkipTlsVerify"] as const).find(
+  const tlsFlagWithoutEndpoints = (["cacert", "cert", "key", "insecureSkipTlsVerify"] as const).find(
     (flag) => givenFlags[flag] !== undefined,
   );
-  if (strayTlsFlag === undefined) return undefined;
-  throw usageError(`${flagOf(strayTlsFlag)} is for a client address. Give --endpoints, too.`);
+  if (tlsFlagWithoutEndpoints === undefined) return undefined;
+  throw usageError(`${flagOf(tlsFlagWithoutEndpoints)} is for a client address. Give --endpoints, too.`);
 }
 
 /**
- * Returns the files that `quorate init` has set up for the cluster that the flags select: the administrator's
- * directory, or this machine's member.
+ * Returns what `quorate init` has set up for the cluster that the flags select. This is either the administrator's directory `admin/`, or the member that is installed on this machine.
  *
  * @throws {CommandError} `admin/` is missing or corrupt.
  */
@@ -68,7 +66,7 @@ export function findInstallation(
     return member?.dataDir === resolve(flags.dataDir) ? member : undefined;
   }
   const { natsUrl, cluster } = { ...brokerFlagsFromEnv(env), ...flags };
-  const runningDevCluster = runsDevelopmentCluster() ? readClusterFile(resolve(DATA_DIR_DEFAULT)) : undefined;
+  const runningDevCluster = isDevClusterRunningHere() ? readClusterFile(resolve(DATA_DIR_DEFAULT)) : undefined;
   if (
     natsUrl !== undefined ||
     (runningDevCluster !== undefined && (cluster ?? runningDevCluster.cluster) === runningDevCluster.cluster)
@@ -82,23 +80,23 @@ export function findInstallation(
 /**
  * Returns the address of the cluster's brokers. With `--data-dir`, environment variables are ignored.
  *
- * @param user The broker user whose secret is read from a member's data directory.
+ * @param brokerUser The broker user whose secret is read from a member's data directory.
  * @throws {CommandError} `--data-dir` has no development cluster, `--timeout` is invalid, or `--endpoints` is
  *   given.
  */
 export async function resolveClusterAddress(
   givenFlags: ConnectionFlags,
-  user: MemberUser = "admin",
+  brokerUser: MemberUser = "admin",
 ): Promise<ClusterAddress> {
   const installation = givenFlags.dataDir === undefined ? findInstallation(givenFlags) : undefined;
   if (givenFlags.endpoints !== undefined && installation === undefined)
     throw usageError(
       "This command reaches the cluster only through a broker. Give --nats-url in place of --endpoints.",
     );
-  const variables = givenFlags.endpoints === undefined ? process.env : {};
+  const applicableEnv = givenFlags.endpoints === undefined ? process.env : {};
   const flags = {
-    ...(await installationLogin(installation, user)),
-    ...withBrokerLogin(givenFlags, variables, user),
+    ...(await installationLogin(installation, brokerUser)),
+    ...withBrokerLogin(givenFlags, applicableEnv, brokerUser),
   };
   const timeoutMs = parseRequestTimeoutMs(flags);
   const dataDir = resolve(flags.dataDir ?? DATA_DIR_DEFAULT);
@@ -114,9 +112,9 @@ export async function resolveClusterAddress(
   const isDevelopment = flags.natsUrl === undefined && devCluster !== undefined;
   const discoverCredentials = (): string | undefined => {
     const devClusterCredentials =
-      discoveredCluster.servers === devCluster?.natsUrl ? developmentCredentials(dataDir, user) : undefined;
+      discoveredCluster.servers === devCluster?.natsUrl ? developmentCredentials(dataDir, brokerUser) : undefined;
     if (devClusterCredentials !== undefined || isDevelopment) return devClusterCredentials;
-    return localCredentials({ natsUrl: discoveredCluster.servers, cluster: discoveredCluster.cluster }, user);
+    return localCredentials({ natsUrl: discoveredCluster.servers, cluster: discoveredCluster.cluster }, brokerUser);
   };
   const brokerCredentials = flags.brokerCredentials === undefined ? discoverCredentials() : undefined;
   return {
@@ -134,10 +132,10 @@ export async function resolveClusterAddress(
  */
 export function choosesCluster(flags: ConnectionFlags): boolean {
   const { natsUrl, dataDir } = { ...brokerFlagsFromEnv(process.env), ...flags };
-  return (natsUrl ?? dataDir ?? findInstallation(flags)) !== undefined || runsDevelopmentCluster();
+  return (natsUrl ?? dataDir ?? findInstallation(flags)) !== undefined || isDevClusterRunningHere();
 }
 
-function runsDevelopmentCluster(): boolean {
+function isDevClusterRunningHere(): boolean {
   return readClusterFile(resolve(DATA_DIR_DEFAULT))?.supervisor !== undefined;
 }
 
@@ -148,20 +146,17 @@ function runsDevelopmentCluster(): boolean {
  */
 async function installationLogin(
   installation: AdminDirectory | InstalledMember | undefined,
-  user: MemberUser,
+  brokerUser: MemberUser,
 ): Promise<ConnectionFlags | undefined> {
   if (installation === undefined || "login" in installation) return installation?.login;
-  const login = memberLogin(installation.dataDir, user);
+  const login = memberLogin(installation.dataDir, brokerUser);
   return login && (await isListening(login.natsUrl)) ? login : undefined;
 }
 
-/**
- * Returns the path of the secret for a development cluster's broker. Only the backup user needs a secret
- * there, to read the members' state.
- */
-function developmentCredentials(dataDir: string, user: MemberUser): string | undefined {
+/** Returns the path of the secret with which a broker user logs in to a development cluster. Only the backup user needs a secret there, because it reads the members' state. */
+function developmentCredentials(dataDir: string, brokerUser: MemberUser): string | undefined {
   const path = serviceCredentialsPath(dataDir);
-  return user === "backup" && existsSync(path) ? path : undefined;
+  return brokerUser === "backup" && existsSync(path) ? path : undefined;
 }
 
 async function discoverCluster(
@@ -177,10 +172,10 @@ async function discoverCluster(
  * Adds the broker login to the flags. With `--data-dir`, the login comes from that member's data directory.
  * Otherwise it comes from environment variables.
  */
-function withBrokerLogin(flags: ConnectionFlags, env: NodeJS.ProcessEnv, user: MemberUser): ConnectionFlags {
+function withBrokerLogin(flags: ConnectionFlags, env: NodeJS.ProcessEnv, brokerUser: MemberUser): ConnectionFlags {
   const { dataDir, ...otherFlags } = flags;
   if (dataDir === undefined) return { ...brokerFlagsFromEnv(env), ...flags };
-  const memberLoginFlags = memberLogin(resolve(dataDir), user);
+  const memberLoginFlags = memberLogin(resolve(dataDir), brokerUser);
   return memberLoginFlags === undefined ? flags : { ...memberLoginFlags, ...otherFlags };
 }
 

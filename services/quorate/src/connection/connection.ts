@@ -89,7 +89,7 @@ export async function withDiscoveredLogin<T>(
     return await connect(address);
   } catch (error) {
     if (!address.isLoginDiscovered || (error as { code?: unknown }).code !== "broker-refused") throw error;
-    const { brokerCredentials: _refused, ...flags } = address.flags;
+    const { brokerCredentials: _refusedCredentials, ...flags } = address.flags;
     return await connect({ ...address, flags, isLoginDiscovered: false });
   }
 }
@@ -97,7 +97,7 @@ export async function withDiscoveredLogin<T>(
 async function connect(
   address: ClusterAddress,
   {
-    denied,
+    denied: denialGuard,
     credentials,
   }: { readonly denied: BrokerDenialGuard; readonly credentials: Credentials | undefined },
 ): Promise<QuorateClient> {
@@ -116,8 +116,8 @@ async function connect(
           credentialsFile: brokerCredentials,
           ...(Object.values(tls).some((file) => file !== undefined) && { tls }),
           onDenied: (subject) => {
-            const isOptional = flags.isOverviewOptional === true && subject.endsWith(".maintenance.overview");
-            if (!isOptional) denied.reportDenied(subject);
+            const isOptionalOverviewRequest = flags.isOverviewOptional === true && subject.endsWith(".maintenance.overview");
+            if (!isOptionalOverviewRequest) denialGuard.reportDenied(subject);
           },
         },
         {

@@ -35,7 +35,7 @@ export async function resolveCredentials(
     if (flags.password !== undefined) throw usageError("--password needs --user.");
     return undefined;
   }
-  // A password in `--user NAME:PASSWORD` takes precedence over the variable.
+  // A password in `--user NAME:PASSWORD` takes precedence over a password from the environment.
   const separatePassword =
     flags.password ??
     (flags.user?.includes(":") ? undefined : firstSetVariable(env, LOGIN_VARIABLES.password));

@@ -45,15 +45,15 @@ export async function diagnoseTimeout(connectionFlags: ConnectionFlags): Promise
       ? `A gateway runs at ${hideCredentials(endpoints)}, but ${NO_MEMBER_RESPONDS_TEXT}`
       : `Nothing answers at ${hideCredentials(endpoints)}. The member may be stopped or hang, or this machine may not reach it.`;
   const address = await resolveClusterAddress(flags);
-  const clusters = await findRespondingClusters(address).catch((): string[] => []);
+  const respondingClusters = await findRespondingClusters(address).catch((): string[] => []);
   const { cluster, servers } = address;
   const shownServers = hideCredentials(servers);
-  if (clusters.includes(cluster))
+  if (respondingClusters.includes(cluster))
     return `A gateway of the cluster "${cluster}" runs at ${shownServers}, but ${NO_MEMBER_RESPONDS_TEXT}`;
-  const noGatewayText = `No gateway of a cluster "${cluster}" answers at ${shownServers}.`;
-  return clusters.length === 0
-    ? `${noGatewayText} Start the cluster, or choose another with --cluster or --nats-url.`
-    : `${noGatewayText} These clusters do: ${clusters.join(", ")}. Choose one with --cluster.`;
+  const noGatewayRespondsText = `No gateway of a cluster "${cluster}" answers at ${shownServers}.`;
+  return respondingClusters.length === 0
+    ? `${noGatewayRespondsText} Start the cluster, or choose another with --cluster or --nats-url.`
+    : `${noGatewayRespondsText} These clusters do: ${respondingClusters.join(", ")}. Choose one with --cluster.`;
 }
 
 /**

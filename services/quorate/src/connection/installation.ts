@@ -48,8 +48,10 @@ export interface InstalledMember {
   readonly witnessFiles: S3Files;
 }
 
+/** The directory `admin/` that `quorate init` writes for the administrator, with the settings for reaching the cluster and its backups. */
 export interface AdminDirectory {
   readonly cluster: string;
+  /** The flags for logging in to the cluster's brokers. */
   readonly login: ConnectionFlags;
   readonly backups: BackupAccess;
 }
@@ -58,27 +60,27 @@ export interface AdminDirectory {
  * Returns the member that `install.sh` has set up on this machine, with the settings from its systemd
  * environment files.
  *
- * @param root The root of the file system. Tests pass a different directory.
+ * @param fileSystemRoot The root of the file system. Tests pass a different directory.
  * @throws {CommandError} There is such a member, but this user may not read its settings.
  */
-export function installedMember(root = "/"): InstalledMember | undefined {
-  const unit = MEMBER_UNITS.findLast((candidate) => existsSync(join(root, dropInPath(candidate))));
-  const [generatedFile, ...overrideFiles] = unit === undefined ? [] : listEnvironmentFiles(root, unit);
-  if (unit === undefined || generatedFile === undefined) return undefined;
+export function installedMember(fileSystemRoot = "/"): InstalledMember | undefined {
+  const systemdUnit = MEMBER_UNITS.findLast((candidate) => existsSync(join(fileSystemRoot, dropInPath(candidate))));
+  const [generatedFile, ...overrideFiles] = systemdUnit === undefined ? [] : listEnvironmentFiles(fileSystemRoot, systemdUnit);
+  if (systemdUnit === undefined || generatedFile === undefined) return undefined;
   const memberVariables = readEnvironmentFiles([generatedFile, ...overrideFiles]);
   const { ETCD_NAME: name, ETCD_INITIAL_CLUSTER_TOKEN: cluster } = memberVariables;
   if (name === undefined || cluster === undefined) return undefined;
-  const backupAgentVariables = readEnvironmentFiles(listEnvironmentFiles(root, `backup-agent@${name}`));
+  const backupAgentVariables = readEnvironmentFiles(listEnvironmentFiles(fileSystemRoot, `backup-agent@${name}`));
   const { QUORATE_TARGET: target, QUORATE_ENCRYPTION_KEY_FILE: encryptionKeyPath } = backupAgentVariables;
   const configDir = dirname(generatedFile);
   const { uid, gid } = statSync(generatedFile);
   return {
     configDir,
-    unit,
+    unit: systemdUnit,
     cluster,
     name,
     owner: { uid, gid },
-    dataDir: join(root, DATA_DIRECTORY),
+    dataDir: join(fileSystemRoot, DATA_DIRECTORY),
     members:
       readEnvironmentFiles([join(configDir, RESTORE_SETTINGS_FILE)])["MEMBERS"] ??
       membersWithoutList(memberVariables),
@@ -105,11 +107,11 @@ let cachedAdminDirectory: ReturnType<typeof readAdminDirectory> | undefined;
  */
 export function cacheInstallation(): AdminDirectory | undefined {
   cachedMember = readableMember();
-  const path = process.env["QUORATE_ADMIN_DIR"];
+  const adminDirectoryPath = process.env["QUORATE_ADMIN_DIR"];
   try {
-    cachedAdminDirectory = path ? readAdminDirectory(path) : undefined;
+    cachedAdminDirectory = adminDirectoryPath ? readAdminDirectory(adminDirectoryPath) : undefined;
   } catch (error) {
-    // A CommandError is reported later, by the code that needs the directory.
+    // Ignore a missing or corrupt directory for now. `adminDirectory` reads it again when it is needed, and reports the error then.
     if (!(error instanceof CommandError)) throw error;
   }
   return cachedAdminDirectory?.directory;
@@ -127,8 +129,8 @@ export function readableMember(): InstalledMember | undefined {
 
 /**
  * Returns the administrator's directory that `QUORATE_ADMIN_DIR` names (`admin/env.sh` sets that variable).
- * Returns `undefined` if `endpoints` contains an address of another cluster, because people point
- * `ETCDCTL_ENDPOINTS` elsewhere in the same shell.
+ *
+ * Returns `undefined` if `endpoints` contains an address of another cluster. That happens when somebody sources `admin/env.sh`, and then points `ETCDCTL_ENDPOINTS` at another cluster in the same shell.
  *
  * @throws {CommandError} The directory is missing or corrupt.
  */
@@ -136,9 +138,9 @@ export function adminDirectory(
   env: NodeJS.ProcessEnv,
   endpoints = env["ETCDCTL_ENDPOINTS"],
 ): AdminDirectory | undefined {
-  const path = env["QUORATE_ADMIN_DIR"];
-  if (!path) return undefined;
-  const { addresses, directory } = cachedAdminDirectory ?? readAdminDirectory(path);
+  const adminDirectoryPath = env["QUORATE_ADMIN_DIR"];
+  if (!adminDirectoryPath) return undefined;
+  const { addresses, directory } = cachedAdminDirectory ?? readAdminDirectory(adminDirectoryPath);
   const belongsToCluster = (url: string): boolean =>
     addresses.includes(url.replace(/^(?:https:\/\/)?/, "https://"));
   return endpoints && !endpoints.split(",").every(belongsToCluster) ? undefined : directory;
@@ -152,31 +154,31 @@ function readAdminDirectory(path: string): {
   readonly addresses: readonly string[];
   readonly directory: AdminDirectory;
 } {
-  const files = new AdminFiles(path);
-  const plan = files.readPlan();
-  if (plan === undefined)
+  const adminFiles = new AdminFiles(path);
+  const clusterPlan = adminFiles.readPlan();
+  if (clusterPlan === undefined)
     throw new CommandError(
       `QUORATE_ADMIN_DIR is ${path}, but quorate init has written nothing there. Run it again, and read its env.sh.`,
     );
-  const addresses = plan.members.map(({ hosts }) => urlOf("https", hosts, PORTS.clients));
-  const { cacert, cert, key } = files.certificate;
+  const clientUrls = clusterPlan.members.map(({ hosts }) => urlOf("https", hosts, PORTS.clients));
+  const { cacert, cert, key } = adminFiles.certificate;
   const directory: AdminDirectory = {
-    cluster: plan.cluster,
+    cluster: clusterPlan.cluster,
     login: {
-      natsUrl: plan.members.map(({ hosts }) => urlOf("tls", hosts, PORTS.nats)).join(),
-      cluster: plan.cluster,
-      brokerCredentials: files.natsSecret,
+      natsUrl: clusterPlan.members.map(({ hosts }) => urlOf("tls", hosts, PORTS.nats)).join(),
+      cluster: clusterPlan.cluster,
+      brokerCredentials: adminFiles.natsSecret,
       brokerTrustedCaFile: cacert,
       brokerCertFile: cert,
       brokerKeyFile: key,
     },
     backups: {
-      target: plan.backupTarget ?? LOCAL_BACKUPS_DIRECTORY,
-      encryptionKeyFile: files.backupKey,
-      s3Files: existsSync(files.s3Credentials) ? { credentialsFile: files.s3Credentials } : undefined,
+      target: clusterPlan.backupTarget ?? LOCAL_BACKUPS_DIRECTORY,
+      encryptionKeyFile: adminFiles.backupKey,
+      s3Files: existsSync(adminFiles.s3Credentials) ? { credentialsFile: adminFiles.s3Credentials } : undefined,
     },
   };
-  return { addresses, directory };
+  return { addresses: clientUrls, directory };
 }
 
 function toS3Settings(variables: Readonly<Record<string, string>>): S3Files {
@@ -195,9 +197,9 @@ function listEnvironmentFiles(root: string, unit: string): string[] {
  */
 function readEnvironmentFiles(files: readonly string[]): Record<string, string> {
   const lines = files.flatMap((file) => [...readSettingsText(file).matchAll(/^[ \t]*(\w+)[ \t]*=(.*)$/gm)]);
-  const unquoted = (value: string): string =>
+  const unquote = (value: string): string =>
     /^'(.*)'$/.exec(value)?.[1] ?? /^"(.*)"$/.exec(value)?.[1]?.replaceAll(/\\(["$`\\])/g, "$1") ?? value;
-  return Object.fromEntries(lines.map(([, name, value]) => [name!, unquoted(value!.trim())]));
+  return Object.fromEntries(lines.map(([, name, value]) => [name!, unquote(value!.trim())]));
 }
 
 function readSettingsText(path: string): string {

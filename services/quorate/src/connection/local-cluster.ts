@@ -16,6 +16,7 @@ export interface DiscoveredCluster {
   readonly cluster: string;
 }
 
+/** A broker that was found to be listening. */
 interface BrokerProbe {
   readonly url: string;
   /**
@@ -26,8 +27,7 @@ interface BrokerProbe {
 }
 
 /**
- * Finds a cluster on this machine by probing local broker ports. Each member has its own broker, which uses a
- * different port if other members or brokers run here too.
+ * Finds a cluster on this machine by probing the ports at which brokers may listen. There are several such ports, because each member has its own broker, and takes another port if the first is in use.
  *
  * @param requestedName The name of the cluster. Default: the cluster that runs here.
  * @param urls The addresses at which brokers may listen.
@@ -81,18 +81,17 @@ export async function clusterAt(servers: string, flags: ConnectionFlags): Promis
 }
 
 /**
- * Returns the name of the only Quorate cluster that uses these brokers. The name that a broker reports isn't
- * proof, because a standalone broker may have any name. So a gateway must confirm the name.
+ * Returns the name of the only Quorate cluster that uses these brokers. A member's broker reports the name of its cluster, but a standalone broker may report any name. So a name counts as confirmed only if a gateway of that cluster responds.
  *
  * @throws {CommandError} There are several clusters.
  */
 async function identifyCluster(brokers: readonly BrokerProbe[], flags: ConnectionFlags): Promise<string> {
-  const urlByName = new Map(brokers.map(({ url, clusterName = CLUSTER_DEFAULT }) => [clusterName, url]));
-  const [firstName = CLUSTER_DEFAULT] = urlByName.keys();
-  if (firstName === CLUSTER_DEFAULT && urlByName.size <= 1) return firstName;
+  const brokerUrlByClusterName = new Map(brokers.map(({ url, clusterName = CLUSTER_DEFAULT }) => [clusterName, url]));
+  const [firstName = CLUSTER_DEFAULT] = brokerUrlByClusterName.keys();
+  if (firstName === CLUSTER_DEFAULT && brokerUrlByClusterName.size <= 1) return firstName;
   if (brokers.some(({ clusterName }) => clusterName === CLUSTER_DEFAULT)) return CLUSTER_DEFAULT;
   const confirmedNames = await Promise.all(
-    [...urlByName].map(([cluster, servers]) =>
+    [...brokerUrlByClusterName].map(([cluster, servers]) =>
       findRespondingClusters({ servers, cluster, flags }, cluster).catch((): string[] => []),
     ),
   );

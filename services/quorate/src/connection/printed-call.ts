@@ -5,6 +5,7 @@ import { usageError } from "../terminal/command-error";
 import type { OutputFlags } from "./cluster-command";
 import { withClient, type ConnectionInfo } from "./connection";
 
+/** Formats the result of a call for standard output. */
 export type Renderer<T> = (result: T, format: OutputFormat, header: ResponseHeader) => Uint8Array;
 
 export const EMPTY_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, term: 0 };
@@ -18,13 +19,13 @@ export async function withHeader<T>(
   return { result, header };
 }
 
-type Call<T> = (client: QuorateClient, options: CallOptions, connection: ConnectionInfo) => Promise<T>;
+type ClusterCall<T> = (client: QuorateClient, options: CallOptions, connection: ConnectionInfo) => Promise<T>;
 
 /**
  * Calls the cluster, and prints the result in the format that `-w` selects. `call` must pass its `options` on
  * to the request whose response header should be printed.
  */
-export async function printCall<T>(flags: OutputFlags, call: Call<T>, render: Renderer<T>): Promise<void> {
+export async function printCall<T>(flags: OutputFlags, call: ClusterCall<T>, render: Renderer<T>): Promise<void> {
   if (flags.writeOut === "protobuf")
     return void process.stdout.write(await fetchEncodedResponse(flags, call));
   const format = parseOutputFormat(flags.writeOut);
@@ -35,7 +36,7 @@ export async function printCall<T>(flags: OutputFlags, call: Call<T>, render: Re
 }
 
 /** Makes the call, and returns the raw protobuf bytes of the server's response. */
-function fetchEncodedResponse<T>(flags: OutputFlags, call: Call<T>): Promise<Uint8Array> {
+function fetchEncodedResponse<T>(flags: OutputFlags, call: ClusterCall<T>): Promise<Uint8Array> {
   return withClient(flags, async (client, connection) => {
     const { transport } = connection;
     if (transport === undefined) throw usageError("-w protobuf needs --endpoints.");

@@ -11,18 +11,18 @@ const RESPONSE_WAIT_MS = 500;
  * Connects to the broker, and returns the sorted names of the clusters whose gateways respond through that
  * broker.
  *
- * @param expected The name of a cluster. The function returns as soon as this cluster has responded.
+ * @param expectedCluster The name of a cluster. The function returns as soon as this cluster has responded.
  */
 export async function findRespondingClusters(
   { servers, cluster, flags }: Pick<ClusterAddress, "servers" | "cluster" | "flags">,
-  expected?: string,
+  expectedCluster?: string,
 ): Promise<string[]> {
-  const { login, ...access } = brokerAccess({ ...flags, natsUrl: servers.split(",") });
+  const { login, ...brokerAccessOptions } = brokerAccess({ ...flags, natsUrl: servers.split(",") });
   const { inboxPrefix } = brokerUserOptions(parseClusterName(cluster), { roles: ["client"], user: login });
   await using transport = await NatsTransport.connect(
-    { ...access, inboxPrefix, name: "quorate-cli" },
+    { ...brokerAccessOptions, inboxPrefix, name: "quorate-cli" },
     { clock: systemClock },
   );
-  const options = { inboxPrefix, services: [SERVICE_NAME.gateway], listenMs: RESPONSE_WAIT_MS, expected };
+  const options = { inboxPrefix, services: [SERVICE_NAME.gateway], listenMs: RESPONSE_WAIT_MS, expected: expectedCluster };
   return await listenForClusters(options, { transport, clock: systemClock });
 }

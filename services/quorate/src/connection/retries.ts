@@ -2,7 +2,7 @@ import { pause } from "@quorate/base";
 import { QuorateError, QuotaError, type CallOptions, type QuorateClient } from "@quorate/client";
 import { fetchHomeMemberStatus } from "./unresponsive-members";
 
-/** Time limit for the first attempt at each call of an export or import, in milliseconds. */
+/** The timeout for the first attempt at each call of a long-running command, such as an export or an import. */
 export const CALL_TIMEOUT_MS = 15_000;
 /**
  * The call timeout doubles each time it expires, up to this limit, because a large page of keys takes long on
@@ -11,11 +11,11 @@ export const CALL_TIMEOUT_MS = 15_000;
 const CALL_TIMEOUT_MS_MAX = 120_000;
 
 /** The default number of calls that `forEachConcurrently` runs at the same time. */
-const CONCURRENCY = 8;
+const DEFAULT_CONCURRENCY = 8;
 const ATTEMPTS_MAX = 10;
 const RETRY_DELAY_MS = 500;
-/** Codes of errors that may be temporary. */
-const TEMPORARY_CODES: readonly string[] = [
+/** The gRPC status codes of errors that may be temporary, so that the call is retried. */
+const TEMPORARY_ERROR_CODES: readonly string[] = [
   "UNAVAILABLE",
   "DEADLINE_EXCEEDED",
   "RESOURCE_EXHAUSTED",
@@ -26,19 +26,16 @@ const TEMPORARY_CODES: readonly string[] = [
 export async function forEachConcurrently<T>(
   items: Iterable<T>,
   action: (item: T) => Promise<void>,
-  concurrency = CONCURRENCY,
+  concurrency = DEFAULT_CONCURRENCY,
 ): Promise<void> {
   const iterator = items[Symbol.iterator]();
-  const worker = async (): Promise<void> => {
+  const processRemainingItems = async (): Promise<void> => {
     for (let next = iterator.next(); next.done !== true; next = iterator.next()) await action(next.value);
   };
-  await Promise.all(Array.from({ length: concurrency }, worker));
+  await Promise.all(Array.from({ length: concurrency }, processRemainingItems));
 }
 
-/**
- * Throws within the command's normal timeout if the cluster has no quorum. Call this before a long job,
- * because the lengthy retries of `withRetries` are worthwhile only once the job has begun.
- */
+/** Throws if the cluster has no quorum, within the command's normal short timeout. Call this before a long job that uses `withRetries`. Otherwise the job's first call would retry for a long time before it fails. */
 export async function requireQuorum(client: Pick<QuorateClient, "members">): Promise<void> {
   await client.members();
 }
@@ -92,5 +89,5 @@ export async function retryUntilDeadline<T>(deadline: number, call: () => Promis
 }
 
 function isTemporary(error: unknown): boolean {
-  return error instanceof QuorateError && TEMPORARY_CODES.includes(error.code);
+  return error instanceof QuorateError && TEMPORARY_ERROR_CODES.includes(error.code);
 }

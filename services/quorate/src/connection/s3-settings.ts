@@ -24,14 +24,14 @@ export async function useS3Settings(
 ): Promise<Disposable> {
   const url = URL.parse(target);
   if (url?.protocol !== "s3:") return await useS3Files(undefined);
-  const hasOperatorEndpoint =
+  const isEndpointSetByEnv =
     !url.searchParams.has("endpoint") && ENDPOINT_VARIABLES.some((name) => process.env[name]);
-  if (knownFiles?.variables !== undefined || (knownFiles === undefined && hasOperatorEndpoint))
+  if (knownFiles?.variables !== undefined || (knownFiles === undefined && isEndpointSetByEnv))
     return await useS3Files(knownFiles);
-  for (const candidate of listInstalledTargets())
-    if (await isSameTarget(url, candidate))
+  for (const installedTarget of listInstalledTargets())
+    if (await isSameTarget(url, installedTarget))
       return await useS3Files(
-        knownFiles ? { ...knownFiles, variables: candidate.s3Files?.variables } : candidate.s3Files,
+        knownFiles ? { ...knownFiles, variables: installedTarget.s3Files?.variables } : installedTarget.s3Files,
       );
   return await useS3Files(knownFiles);
 }
@@ -39,16 +39,16 @@ export async function useS3Settings(
 /**
  * Returns the canonical address of a backup store, as agents report it.
  *
- * @param knownFiles As for {@link useS3Settings}.
+ * @param knownFiles The S3 configuration files of the agent, member or installation that `target` came from. `undefined` if the operator typed it.
  */
 export async function resolveStoreAddress(target: string, knownFiles?: S3Files): Promise<string> {
-  using _settings = await useS3Settings(target, knownFiles);
+  using _s3Settings = await useS3Settings(target, knownFiles);
   return await toCanonicalAddress(target);
 }
 
 async function isSameTarget(url: URL, { target, s3Files }: BackupAccess): Promise<boolean> {
   if (URL.parse(target)?.host !== url.host) return false;
-  using _files = await useS3Files(s3Files);
+  using _s3Settings = await useS3Files(s3Files);
   const withoutRegion = async (address: string): Promise<string> =>
     (await toCanonicalAddress(address)).replace(/&region=.*/, "");
   return (await withoutRegion(url.href)) === (await withoutRegion(target));

@@ -14,9 +14,10 @@ import { shellQuote } from "../../terminal/command-name";
 import { MEMBER_FILES } from "../certs/certs-command";
 import { localDirectoryOf } from "./cluster-plan";
 
-type Settings = Readonly<Record<string, string | undefined>>;
+/** Environment variables by name. A variable whose value is `undefined` is left out of the file. */
+type EnvironmentVariables = Readonly<Record<string, string | undefined>>;
 
-/** Returns the contents of a machine's files, except the secrets, by file name. */
+/** Returns the files that `quorate init` generates for one member's machine, as a map from file name to text. The secret files are not included. */
 export function machineFiles(
   plan: ClusterPlan,
   member: PlannedMember,
@@ -30,7 +31,7 @@ export function machineFiles(
   const memberOverrideFiles = ["/etc/default/quorate", "/etc/quorate/member.env"];
   const agentOverrideFiles = [`/etc/quorate/backup-agent-${member.name}.env`];
   return {
-    "member.env": settingsText(
+    "member.env": environmentFileText(
       { ...memberSettings(plan, member, configDir), ...s3Settings },
       memberOverrideFiles,
     ),
@@ -39,8 +40,8 @@ export function machineFiles(
       memberOverrideFiles,
       writableDirectories(plan.witness, ...plan.formerWitnesses),
     ),
-    "backup-agent.env": settingsText(
-      { ...agentSettings(plan, configDir), ...s3Settings },
+    "backup-agent.env": environmentFileText(
+      { ...backupAgentSettings(plan, configDir), ...s3Settings },
       agentOverrideFiles,
     ),
     "backup-agent.conf": systemdDropIn(
@@ -48,15 +49,16 @@ export function machineFiles(
       agentOverrideFiles,
       writableDirectories(plan.backupTarget),
     ),
-    [RESTORE_SETTINGS_FILE]: `# The members that quorate restore gives to the cluster.\nMEMBERS="${peerList(plan.members)}"\n`,
+    [RESTORE_SETTINGS_FILE]: `# The members that quorate restore gives to the cluster.\nMEMBERS="${formatInitialCluster(plan.members)}"\n`,
     "install.sh": installScript(member.name, configDir, writableDirectories(plan.witness, plan.backupTarget)),
   };
 }
 
-function writableDirectories(...addresses: (string | undefined)[]): string[] {
+/** Returns the local directories among these witness and backup addresses. The systemd units need permission to write to them. */
+function writableDirectories(...storeAddresses: (string | undefined)[]): string[] {
   // The directory for local backups is left out, because the backup agent's systemd unit creates that
   // directory.
-  return addresses
+  return storeAddresses
     .flatMap((address) => localDirectoryOf(address) ?? [])
     .filter((path) => path !== LOCAL_BACKUPS_DIRECTORY);
 }
@@ -65,16 +67,16 @@ function peerUrlOf({ hosts }: PlannedMember): string {
   return urlOf("https", hosts, PORTS.peers);
 }
 
-function peerList(members: readonly PlannedMember[]): string {
+function formatInitialCluster(members: readonly PlannedMember[]): string {
   return members.map((member) => `${member.name}=${peerUrlOf(member)}`).join();
 }
 
-function memberSettings(plan: ClusterPlan, member: PlannedMember, configDir: string): Settings {
+function memberSettings(plan: ClusterPlan, member: PlannedMember, configDir: string): EnvironmentVariables {
   // Listen on all interfaces, because the member's address may be a DNS name, or belong to a NAT gateway.
-  const allInterfaces = [member.hosts.some((host) => isIPv6(host)) ? "::" : "0.0.0.0"];
+  const wildcardHosts = [member.hosts.some((host) => isIPv6(host)) ? "::" : "0.0.0.0"];
   const initialMembers = [...plan.members, ...plan.forgotten].filter(({ isInitial }) => isInitial);
   const otherMembers = plan.members.filter(({ name }) => name !== member.name);
-  const tlsFiles = MEMBER_FILES.map(([flag, file]): [string, string] => [
+  const tlsFileVariables = MEMBER_FILES.map(([flag, file]): [string, string] => [
     `ETCD_${flag.slice(2).replaceAll("-", "_").toUpperCase()}`,
     `${configDir}/${SECRET_FILE_NAMES.tls}/${file}`,
   ]);
@@ -82,19 +84,18 @@ function memberSettings(plan: ClusterPlan, member: PlannedMember, configDir: str
     ETCD_NAME: member.name,
     ETCD_INITIAL_CLUSTER_TOKEN: plan.cluster,
     ...(member.isInitial
-      ? { ETCD_INITIAL_CLUSTER: peerList(initialMembers) }
+      ? { ETCD_INITIAL_CLUSTER: formatInitialCluster(initialMembers) }
       : { ETCD_JOIN: otherMembers.map(peerUrlOf).join() }),
-    ETCD_LISTEN_CLIENT_URLS: urlOf("https", allInterfaces, PORTS.clients),
+    ETCD_LISTEN_CLIENT_URLS: urlOf("https", wildcardHosts, PORTS.clients),
     ETCD_ADVERTISE_CLIENT_URLS: urlOf("https", member.hosts, PORTS.clients),
-    ETCD_LISTEN_PEER_URLS: urlOf("https", allInterfaces, PORTS.peers),
+    ETCD_LISTEN_PEER_URLS: urlOf("https", wildcardHosts, PORTS.peers),
     ETCD_INITIAL_ADVERTISE_PEER_URLS: peerUrlOf(member),
     ETCD_LISTEN_METRICS_URLS: `http://127.0.0.1:${PORTS.metrics}`,
-    ETCD_LISTEN_NATS_URL: urlOf("tls", allInterfaces, PORTS.nats),
+    ETCD_LISTEN_NATS_URL: urlOf("tls", wildcardHosts, PORTS.nats),
     ETCD_NATS_CLIENTS: `${configDir}/${SECRET_FILE_NAMES.applications}`,
-    ...Object.fromEntries(tlsFiles),
+    ...Object.fromEntries(tlsFileVariables),
     ETCD_CLIENT_CERT_AUTH: "true",
-    // Skipping this check is safe, because the peer CA signs only members. It is needed because members
-    // behind NAT connect from addresses that their certificates don't list.
+    // The next setting skips the check that a peer's certificate lists the peer's address. Members behind NAT need that, because they connect from addresses that their certificates don't list. It is safe, because the peer CA signs only members.
     ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION: "true",
     ETCD_AUTO_COMPACTION_MODE: "space",
     ETCD_AUTO_HEAL: "true",
@@ -103,10 +104,10 @@ function memberSettings(plan: ClusterPlan, member: PlannedMember, configDir: str
   };
 }
 
-function agentSettings({ cluster, backupTarget }: ClusterPlan, configDir: string): Settings {
+function backupAgentSettings({ cluster, backupTarget }: ClusterPlan, configDir: string): EnvironmentVariables {
   return {
     QUORATE_CLUSTER: cluster,
-    // The member's embedded broker listens one port above the TLS port.
+    // `PORTS.nats` is the member's TLS port for applications. The member's embedded broker listens on the next port.
     QUORATE_NATS_URL: `nats://127.0.0.1:${PORTS.nats + 1}`,
     QUORATE_BROKER_CREDENTIALS: `${DATA_DIRECTORY}/broker/backup.nkey`,
     QUORATE_TARGET: backupTarget,
@@ -118,7 +119,7 @@ function agentSettings({ cluster, backupTarget }: ClusterPlan, configDir: string
 /**
  * Formats settings as an environment file, with quoting that systemd and a shell both read in the same way.
  */
-function settingsText(settings: Settings, overrideFiles: readonly string[]): string {
+function environmentFileText(settings: EnvironmentVariables, overrideFiles: readonly string[]): string {
   const lines = Object.entries(settings).flatMap(([name, value]) =>
     value === undefined ? [] : `${name}="${value.replaceAll(/["$`\\]/g, "\\$&")}"\n`,
   );
@@ -141,9 +142,9 @@ function systemdDropIn(
   ].join("\n");
 }
 
-function installScript(name: string, configDir: string, sharedDirectories: readonly string[]): string {
+function installScript(memberName: string, configDir: string, witnessAndBackupDirectories: readonly string[]): string {
   return String.raw`#!/bin/sh
-# Installs the files of the member ${name}. Run it as root on that machine, after installing Quorate. It starts and restarts nothing.
+# Installs the files of the member ${memberName}. Run it as root on that machine, after installing Quorate. It starts and restarts nothing.
 set -eu
 cd "$(dirname "$0")"
 # "systemctl cat" fails if a drop-in was removed since the last reload.
@@ -153,7 +154,7 @@ for candidate in ${MEMBER_UNITS.join(" ")}; do
   if systemctl cat "$candidate.service" >/dev/null 2>&1; then unit=$candidate; fi
 done
 [ -n "$unit" ] || { echo "Install Quorate and its systemd units first." >&2; exit 1; }
-if grep -qs '^ETCD_NAME=' ${configDir}/member.env && ! grep -qxF 'ETCD_NAME="${name}"' ${configDir}/member.env; then
+if grep -qs '^ETCD_NAME=' ${configDir}/member.env && ! grep -qxF 'ETCD_NAME="${memberName}"' ${configDir}/member.env; then
   echo "This machine has the files of another member in ${configDir}. If that was a mistake, delete them first." >&2
   exit 1
 fi
@@ -178,20 +179,20 @@ for directory in . ${SECRET_FILE_NAMES.tls} ${SECRET_FILE_NAMES.applications}; d
   done
 done
 # An empty member lists the backups, so it must reach them as the agent does. With the prefix, these settings don't count for the witness.
-grep -shE '^(AWS_[A-Z0-9_]+|NODE_EXTRA_CA_CERTS|(HTTPS?|NO)_PROXY|(https?|no)_proxy)=' /etc/quorate/backup-agent-${name}.env | sed 's/^/BACKUP_/' >>${configDir}/member.env
+grep -shE '^(AWS_[A-Z0-9_]+|NODE_EXTRA_CA_CERTS|(HTTPS?|NO)_PROXY|(https?|no)_proxy)=' /etc/quorate/backup-agent-${memberName}.env | sed 's/^/BACKUP_/' >>${configDir}/member.env
 install -D -m 644 member.conf "$drop_in"
-install -D -m 644 backup-agent.conf ${dropInPath(`backup-agent@${name}`)}
+install -D -m 644 backup-agent.conf ${dropInPath(`backup-agent@${memberName}`)}
 systemctl daemon-reload
 
 # The units can't create these, because the rest of the file system is read-only for them.
-for directory in ${sharedDirectories.map(shellQuote).join(" ")}; do
+for directory in ${witnessAndBackupDirectories.map(shellQuote).join(" ")}; do
   runuser -u quorate -- test -w "$directory" ||
     echo "Warning: the user quorate can't write to $directory. Mount or create that directory before you start the units." >&2
 done
 if grep -s '^[A-Z].*=' /etc/default/quorate /etc/quorate/member.env -l; then
   echo "The settings in the file above override the generated ones."
 fi
-echo "Installed in ${configDir}. To start: systemctl enable --now $unit backup-agent@${name}"
+echo "Installed in ${configDir}. To start: systemctl enable --now $unit backup-agent@${memberName}"
 [ -e ${DATA_DIRECTORY} ] || echo "If all disks of an earlier cluster are lost, run quorate restore on one machine before that."
 `;
 }

@@ -13,10 +13,7 @@ interface EventsFlags extends OutputFlags {
 }
 
 const POLL_INTERVAL_MS = 1000;
-/**
- * Repeated events are aggregated into one event with a count. If the count has grown, the event is printed
- * again after this time.
- */
+/** The cluster aggregates repeated events into one event with a count. With `--follow`, an event whose count has grown is printed again, but at most once in this interval. */
 const REPRINT_INTERVAL_MS = 60_000;
 
 /**
@@ -34,13 +31,13 @@ export function eventsCommand(): Command {
     .option("-f, --follow", "go on printing new events, until Ctrl-C; with -w json, one event a line")
     .action(async (flags: EventsFlags) => {
       const isJson = wantsJson(flags);
-      const since = flags.since === undefined ? 0 : parseSinceFlag(flags.since, Date.now());
+      const sinceEpochMs = flags.since === undefined ? 0 : parseSinceFlag(flags.since, Date.now());
       const { stdout, stderr } = process;
       await withClient({ ...flags, healthIsEnough: true }, async (client) => {
-        const timeline = await client.inspection.events({ since }).catch(explainIfEtcd);
+        const timeline = await client.inspection.events({ since: sinceEpochMs }).catch(explainIfEtcd);
         const { events } = timeline;
         if (flags.follow === true)
-          return followEvents(client, since, events, isJson ? (event) => JSON.stringify(event) : eventLine);
+          return followEvents(client, sinceEpochMs, events, isJson ? (event) => JSON.stringify(event) : eventLine);
         if (isJson) stdout.write(textLines([JSON.stringify(timeline)]));
         else if (events.length === 0) stderr.write("The timeline has no such events.\n");
         else if (parseOutputFormat(flags.writeOut) === "table")
@@ -65,7 +62,7 @@ function eventLine({ time, kind, text }: ClusterEvent): string {
  */
 async function followEvents(
   client: QuorateClient,
-  since: number,
+  sinceEpochMs: number,
   initialEvents: readonly ClusterEvent[],
   formatEvent: (event: ClusterEvent) => string,
 ): Promise<never> {
@@ -73,27 +70,27 @@ async function followEvents(
     string,
     { readonly count: number | undefined; readonly printedAt: number }
   >();
-  let isResponding = true;
+  let didLastPollSucceed = true;
   for (let events = initialEvents; ;) {
     const now = performance.now();
-    const newEvents = events.filter(({ id, count }) => {
+    const eventsToPrint = events.filter(({ id, count }) => {
       const lastPrint = printedEventsById.get(id);
       return (
         lastPrint === undefined ||
         (lastPrint.count !== count && now - lastPrint.printedAt >= REPRINT_INTERVAL_MS)
       );
     });
-    for (const { id, count } of newEvents) printedEventsById.set(id, { count, printedAt: now });
-    if (newEvents.length > 0) process.stdout.write(textLines(newEvents.map(formatEvent)));
+    for (const { id, count } of eventsToPrint) printedEventsById.set(id, { count, printedAt: now });
+    if (eventsToPrint.length > 0) process.stdout.write(textLines(eventsToPrint.map(formatEvent)));
     await pause(POLL_INTERVAL_MS);
     try {
       // Always query from the same start time, because a member that comes back online may add old events.
-      ({ events } = await client.inspection.events({ since }));
-      isResponding = true;
+      ({ events } = await client.inspection.events({ since: sinceEpochMs }));
+      didLastPollSucceed = true;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      if (isResponding) process.stderr.write(`No answer: ${printable(error.message)}. Asking again.\n`);
-      isResponding = false;
+      if (didLastPollSucceed) process.stderr.write(`No answer: ${printable(error.message)}. Asking again.\n`);
+      didLastPollSucceed = false;
     }
   }
 }

@@ -9,12 +9,12 @@ import { CommandError, usageError } from "../../terminal/command-error";
  */
 export function parseSinceFlag(text: string, now: number): number {
   const ageMs = /^\d/.test(text) && !text.includes("-") ? parseDurationMs(text) : undefined;
-  const time = new Date(ageMs === undefined ? text : now - ageMs).getTime();
-  if (Number.isNaN(time))
+  const epochMs = new Date(ageMs === undefined ? text : now - ageMs).getTime();
+  if (Number.isNaN(epochMs))
     throw usageError(
       `--since "${text}" is neither a time such as 2026-01-31T12:00:00Z nor a duration such as 2h.`,
     );
-  return time;
+  return epochMs;
 }
 
 /** Returns true if an error shows that the cluster is etcd, which lacks Quorate's inspection API. */

@@ -1,6 +1,7 @@
 import { QuorateError, type QuorateClient, type Quota } from "@quorate/client";
 import { sortByUtilization, toQuotaGauges, keyText, type QuotaGauge } from "@quorate/inspection";
 
+/** The gRPC status codes with which a cluster that doesn't support quotas rejects a request to list them. */
 const QUOTAS_UNSUPPORTED_CODES: readonly string[] = ["UNIMPLEMENTED", "FAILED_PRECONDITION"];
 
 /**

@@ -32,7 +32,7 @@ interface TopFlags extends OutputFlags {
 }
 
 const REFRESH_INTERVAL_MS = 1000;
-const CLEAR_SCREEN = "\x1b[H\x1b[J";
+const CLEAR_SCREEN_ESCAPE_CODES = "\x1b[H\x1b[J";
 
 /** `quorate top`: shows which clients, users and key prefixes cause the cluster's load. */
 export function topCommand(): Command {
@@ -46,7 +46,7 @@ export function topCommand(): Command {
     .action(async (flags: TopFlags) => {
       const isJson = wantsJson(flags);
       const rowsMax = wholeNumber("--limit", flags.limit, { min: 1, max: RANKING_ROWS_MAX });
-      const fetchLines = async (client: QuorateClient): Promise<string[]> => {
+      const fetchScreenLines = async (client: QuorateClient): Promise<string[]> => {
         const overview = await client.inspection.overview().catch(explainIfEtcd);
         if (overview.details === undefined)
           throw new CommandError("Only users with the role root may see the load. Give such a --user.");
@@ -56,15 +56,15 @@ export function topCommand(): Command {
       };
       const { stdout } = process;
       await withClient(flags, async (client) => {
-        let lines = await fetchLines(client);
+        let lines = await fetchScreenLines(client);
         if (isJson || flags.once === true || !stdout.isTTY) return void stdout.write(textLines(lines));
         for (;;) {
           const visibleLines = lines
             .slice(0, (stdout.rows || Infinity) - 1)
             .map((line) => line.slice(0, stdout.columns || Infinity));
-          stdout.write(`${CLEAR_SCREEN}${visibleLines.join("\n")}\n`);
+          stdout.write(`${CLEAR_SCREEN_ESCAPE_CODES}${visibleLines.join("\n")}\n`);
           await pause(REFRESH_INTERVAL_MS);
-          lines = await fetchLines(client).catch(failureLines);
+          lines = await fetchScreenLines(client).catch(failureLines);
         }
       });
     });
@@ -83,14 +83,14 @@ function failureLines(error: unknown): string[] {
  * Returns the lines of one `quorate top` screen. The tables have no borders, so that all of them fit into a
  * terminal.
  */
-function topLines(overview: Overview, details: OverviewDetails, rowsMax: number, order: LoadOrder): string[] {
+function topLines(overview: Overview, details: OverviewDetails, rowsMax: number, sortOrder: LoadOrder): string[] {
   const { activity } = details;
   const { head, rows } = watcherTable(details);
   return [
     summarizeHealth(overview).text,
     ...findProblems(overview).map(({ subject, text }) => `${subject}: ${text}.`),
     loadText(activity),
-    ...alignTables(RANKINGS.map((ranking) => rankingTable(activity, ranking, rowsMax, order))),
+    ...alignTables(RANKINGS.map((ranking) => rankingTable(activity, ranking, rowsMax, sortOrder))),
     ...alignTables([{ head, rows: rows.filter(([, watchers]) => watchers !== "0").slice(0, rowsMax) }]),
     ...alignTables([throttlingTable(activity, rowsMax), quotaTable(details.quotas, rowsMax)]),
     ...alignTables([slowRequestTable(activity, rowsMax)]),

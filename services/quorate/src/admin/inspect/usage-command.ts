@@ -31,8 +31,8 @@ interface UsageFlags extends OutputFlags {
   readonly sortBy: UsageTreeOptions["order"];
 }
 
-const DEPTH_MAX = 16;
-const LIMIT_MAX = 200;
+const PREFIX_DEPTH_MAX = 16;
+const LINES_PER_PREFIX_MAX = 200;
 /**
  * The default timeout of a storage usage request. The timeout is long, because a member that has just started
  * must count its keys first.
@@ -51,20 +51,19 @@ export function usageCommand(): Command {
     )
     .action(async (prefix: Uint8Array | undefined, flags: UsageFlags) => {
       const isJson = wantsJson(flags);
-      const options = {
-        depthMax: wholeNumber("--depth", flags.depth, { min: 1, max: DEPTH_MAX }),
-        entriesMax: wholeNumber("--limit", flags.limit, { min: 1, max: LIMIT_MAX }),
+      const treeOptions = {
+        depthMax: wholeNumber("--depth", flags.depth, { min: 1, max: PREFIX_DEPTH_MAX }),
+        entriesMax: wholeNumber("--limit", flags.limit, { min: 1, max: LINES_PER_PREFIX_MAX }),
         order: flags.sortBy,
       };
       const callOptions =
         (flags.timeout ?? flags.commandTimeout) === undefined ? { timeoutMs: USAGE_TIMEOUT_MS } : {};
       await withClient(flags, async (client) => {
-        // Make these calls first: they use the short default timeout, so a cluster without a quorum is
-        // reported quickly.
+        // Request the status and the member list before the usage. These two calls have the short default timeout, so the command fails quickly if the cluster has no quorum.
         const [{ usedBytes = 0 }] = await Promise.all([client.status(), client.members()]);
         const rows = await withProgress(
           (seconds) => printIfTerminal(`The member is still counting its keys (${seconds} s).`),
-          usageTree(keyText(prefix ?? utf8("")), options, (name) =>
+          usageTree(keyText(prefix ?? utf8("")), treeOptions, (name) =>
             client.inspection.usage(parseKeyText(name), callOptions).catch(explainIfEtcd),
           ),
         );
@@ -76,7 +75,7 @@ export function usageCommand(): Command {
             (quota) =>
               quota.kind === "prefix" && (quota.name.startsWith(name) || name.startsWith(quota.name)),
           )
-          .slice(0, options.entriesMax);
+          .slice(0, treeOptions.entriesMax);
         if (isJson) return void process.stdout.write(textLine(JSON.stringify({ usedBytes, rows, quotas })));
         process.stdout.write(renderUsage(rows));
         const footerLines = [
@@ -85,25 +84,25 @@ export function usageCommand(): Command {
           historyText(await client.inspection.overview()),
         ];
         for (const line of footerLines) process.stdout.write(textLine(line));
-        if (quotas.length > 0) process.stdout.write(renderGauges(quotas));
+        if (quotas.length > 0) process.stdout.write(renderQuotaTable(quotas));
       });
     });
 }
 
-/** Returns the lines that say what the table leaves out. */
+/** Returns a note for below the usage table. The note says that there are no keys, or how many keys are in prefixes that the table doesn't show. */
 function omittedKeysLines([totalRow, ...subprefixRows]: readonly UsageRow[]): string[] {
   const { name, keys } = totalRow!;
   if (keys === 0) return [name === "" ? "There are no keys." : `No key begins with "${truncateText(name)}".`];
-  const omittedKeys = subprefixRows.reduce(
-    (remainingKeys, part) => (part.depth === 1 ? remainingKeys - part.keys : remainingKeys),
+  const omittedKeyCount = subprefixRows.reduce(
+    (remainingKeys, row) => (row.depth === 1 ? remainingKeys - row.keys : remainingKeys),
     keys,
   );
-  return omittedKeys > 0
-    ? [`Other parts hold ${numberText(omittedKeys)} of these keys. A higher --limit shows more of them.`]
+  return omittedKeyCount > 0
+    ? [`Other parts hold ${numberText(omittedKeyCount)} of these keys. A higher --limit shows more of them.`]
     : [];
 }
 
-function renderGauges(quotas: readonly QuotaGauge[]): Uint8Array {
+function renderQuotaTable(quotas: readonly QuotaGauge[]): Uint8Array {
   const { head, rows } = quotaTable(quotas, quotas.length);
   return table(
     head.map((title) => title.toUpperCase()),

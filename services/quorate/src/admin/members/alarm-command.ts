@@ -7,18 +7,18 @@ import { EMPTY_HEADER, printCall, type Renderer } from "../../connection/printed
 
 /** `quorate alarm list` and `quorate alarm disarm`. */
 export function alarmCommand(render: Renderer<readonly Alarm[]> = renderAlarms): Command {
-  const list = clusterCommand("list")
+  const listCommand = clusterCommand("list")
     .description("show the active alarms")
     .action((flags: OutputFlags) => printCall(flags, (client, options) => client.alarms(options), render));
-  const disarm = clusterCommand("disarm")
+  const disarmCommand = clusterCommand("disarm")
     .description("deactivate all alarms, and show them")
     .action((flags: OutputFlags) =>
       printCall(flags, disarmAll, (alarms, format) => render(alarms, format, EMPTY_HEADER)),
     );
   return new Command("alarm")
     .description("show and deactivate alarms of the cluster")
-    .addCommand(list)
-    .addCommand(disarm);
+    .addCommand(listCommand)
+    .addCommand(disarmCommand);
 }
 
 async function disarmAll(client: QuorateClient, options: CallOptions): Promise<readonly Alarm[]> {

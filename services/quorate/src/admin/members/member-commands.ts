@@ -20,17 +20,18 @@ interface PeerUrlFlags extends OutputFlags {
 
 /** `quorate member …`, with the commands of `etcdctl member`. */
 export function memberCommand(): Command {
-  const member = new Command("member")
+  const parentCommand = new Command("member")
     .description("run a member, and list, add, remove, promote, update and recover members")
     .addCommand(memberRunCommand(), { isDefault: true });
   for (const command of [memberListCommand("list"), ...memberChangeCommands(), recoverCommand()])
-    member.addCommand(command);
-  return member;
+    parentCommand.addCommand(command);
+  return parentCommand;
 }
 
-export function memberChangeCommands(render: typeof renderAddition = renderAddition): Command[] {
+/** Builds the subcommands `member add`, `remove`, `promote` and `update`. */
+export function memberChangeCommands(renderAddResult: typeof renderAddition = renderAddition): Command[] {
   return [
-    addCommand(render),
+    memberAddCommand(renderAddResult),
     membershipChangeCommand(
       "remove",
       "removed from",
@@ -53,10 +54,10 @@ export function memberChangeCommands(render: typeof renderAddition = renderAddit
 }
 
 export function memberListCommand(
-  name: string,
+  commandName: string,
   createRenderer: (flags: HexFlags) => Renderer<readonly Member[]> = () => renderMembers,
 ): Command {
-  return clusterCommand(name)
+  return clusterCommand(commandName)
     .description("list the members")
     .addOption(consistencyOption())
     .action((flags: OutputFlags & HexFlags & { readonly consistency: string }) => {
@@ -92,7 +93,7 @@ export function moveLeaderCommand(): Command {
     });
 }
 
-function addCommand(render: typeof renderAddition): Command {
+function memberAddCommand(render: typeof renderAddition): Command {
   return clusterCommand("add")
     .description("add a member, and show the variables for its start")
     .argument("<name>", "name of the member")
@@ -112,7 +113,7 @@ function addCommand(render: typeof renderAddition): Command {
     });
 }
 
-/** `quorate member recover` works on the data directory of a stopped member, without a broker. */
+/** Builds `quorate member recover`. The command works directly on the data directory of a stopped member, so it needs no broker. */
 function recoverCommand(): Command {
   return new Command("recover")
     .description("let a member with corrupt data fetch its state from the others at its next start")
@@ -136,7 +137,7 @@ function recoverCommand(): Command {
 }
 
 function membershipChangeCommand(
-  name: string,
+  commandName: string,
   pastTenseVerb: string,
   description: string,
   applyChange: (
@@ -146,7 +147,7 @@ function membershipChangeCommand(
     flags: PeerUrlFlags,
   ) => Promise<MembershipChange>,
 ): Command {
-  return clusterCommand(name)
+  return clusterCommand(commandName)
     .description(description)
     .argument("<id>", "in hexadecimal")
     .action(async (idText: string, flags: PeerUrlFlags) => {
@@ -182,7 +183,7 @@ function parseMemberId(text: string): bigint {
   }
 }
 
-/** `quorate member run`, which is also `quorate member` alone. The member parses its own options. */
+/** Builds `quorate member run`, which is also the default subcommand of `quorate member`. The flags are passed on unparsed, because the member has its own option parser. */
 function memberRunCommand(): Command {
   return new Command("run")
     .description(

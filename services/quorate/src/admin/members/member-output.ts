@@ -45,7 +45,7 @@ export function renderStatus(
   format: OutputFormat,
   sites: readonly SiteOverview[] = [],
 ): Uint8Array {
-  const rows = (): string[][] => [
+  const buildFieldRows = (): string[][] => [
     ...statusRows(status),
     ...sites.map((site) => [`site ${site.name}`, siteText(site)]),
   ];
@@ -76,9 +76,9 @@ export function renderStatus(
         ...status.errors.map((error) => ["Error", error] as const),
       ]);
     case "simple":
-      return textLines(rows().map(([field, value]) => `${field!.padEnd(13)} ${value!}`));
+      return textLines(buildFieldRows().map(([field, value]) => `${field!.padEnd(13)} ${value!}`));
     case "table":
-      return table(["FIELD", "VALUE"], rows());
+      return table(["FIELD", "VALUE"], buildFieldRows());
   }
 }
 
@@ -115,24 +115,25 @@ export function renderMembers(
   }
 }
 
+/** The result of adding a member, with the name of the cluster if that is known. */
 export type NamedAddition = MemberAddition & { readonly cluster?: string | undefined };
 
 /**
  * Formats the result of `member add`. The first line is the same as etcdctl's. The printed environment
  * variables are for starting a raft-node, which also needs the cluster name, a broker and a data directory.
  */
-export function renderAddition(name: string, addition: NamedAddition, format: OutputFormat): Uint8Array {
+export function renderAddition(newMemberName: string, addition: NamedAddition, format: OutputFormat): Uint8Array {
   const { header, member, members } = addition;
   if (format !== "simple") return renderChange(member.id, "", addition, format, member);
   return textLines([
     `Member ${paddedId(member.id)} added${member.isLearner ? " as learner" : ""} to cluster ${paddedId(header.clusterId)}`,
     "",
-    `QUORATE_NAME="${name}"`,
+    `QUORATE_NAME="${newMemberName}"`,
     `QUORATE_MEMBER_ID="${hexId(member.id)}"`,
     `QUORATE_CLUSTER_ID="${hexId(header.clusterId)}"`,
     `QUORATE_INITIAL_CLUSTER_STATE="join"`,
-    ...(areRaftNodes(members) ? [] : startCommandLines(name, addition)),
-    ...quorumWarning(name, members),
+    ...(areRaftNodes(members) ? [] : startCommandLines(newMemberName, addition)),
+    ...quorumWarning(newMemberName, members),
   ]);
 }
 
@@ -147,15 +148,15 @@ export function areRaftNodes(members: readonly Member[]): boolean {
 }
 
 /** Returns the command that starts an added member. */
-function startCommandLines(name: string, addition: NamedAddition): string[] {
+function startCommandLines(newMemberName: string, addition: NamedAddition): string[] {
   const { member, cluster } = addition;
   const tokenHint = cluster === undefined ? ", and the others' token" : "";
   return [
     "",
     `The variables are for a raft-node. \`${commandName()} member\` finds its ids by itself. Start it with an empty directory${tokenHint}:`,
-    `  ${commandName()} member --name ${shellQuote(name)} --initial-cluster-token ${cluster ?? "TOKEN"} --initial-cluster-state existing \\`,
+    `  ${commandName()} member --name ${shellQuote(newMemberName)} --initial-cluster-token ${cluster ?? "TOKEN"} --initial-cluster-state existing \\`,
     `    --initial-advertise-peer-urls ${shellQuote(member.peerUrls.join())} --listen-peer-urls ${shellQuote(member.peerUrls.join())} \\`,
-    `    --initial-cluster ${shellQuote(initialCluster(name, addition))}`,
+    `    --initial-cluster ${shellQuote(initialCluster(newMemberName, addition))}`,
   ];
 }
 
@@ -163,14 +164,14 @@ function startCommandLines(name: string, addition: NamedAddition): string[] {
  * Returns a warning if the cluster has no quorum until the new member starts. A new voter counts toward the
  * quorum at once. For example, a single-member cluster accepts no writes until the second member runs.
  */
-export function quorumWarning(name: string, members: readonly Member[]): string[] {
+export function quorumWarning(newMemberName: string, members: readonly Member[]): string[] {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const startedVoters = voters.filter((voter) => voter.name !== "");
   if (isMajority(startedVoters.length, voters.length)) return [];
   return [
     "",
-    `The cluster takes no writes until ${name} runs: ${startedVoters.length} of ${voters.length} voters are no majority.`,
-    `If ${name} can't come, \`${commandName()} doctor\` tells the way out.`,
+    `The cluster takes no writes until ${newMemberName} runs: ${startedVoters.length} of ${voters.length} voters are no majority.`,
+    `If ${newMemberName} can't come, \`${commandName()} doctor\` tells the way out.`,
   ];
 }
 
@@ -192,18 +193,18 @@ export function initialCluster(name: string, { member, members }: MemberAddition
  * @param pastTenseVerb The change in etcdctl's words, such as "removed from".
  */
 export function renderChange(
-  id: bigint,
+  changedMemberId: bigint,
   pastTenseVerb: string,
   { header, members }: MembershipChange,
   format: OutputFormat,
-  member?: Member,
+  addedMember?: Member,
 ): Uint8Array {
   const headerJson = { cluster_id: header.clusterId, member_id: header.memberId, raft_term: header.term };
   switch (format) {
     case "json":
       return jsonLine({
         header: headerJson,
-        member: member === undefined ? undefined : memberJson(member),
+        member: addedMember === undefined ? undefined : memberJson(addedMember),
         members: members.map(memberJson),
       });
     case "fields":
@@ -214,7 +215,7 @@ export function renderChange(
         ...members.flatMap(memberFields),
       ]);
     case "simple":
-      return textLine(`Member ${paddedId(id)} ${pastTenseVerb} cluster ${paddedId(header.clusterId)}`);
+      return textLine(`Member ${paddedId(changedMemberId)} ${pastTenseVerb} cluster ${paddedId(header.clusterId)}`);
     case "table":
       return renderMembers(members, format, header);
   }
@@ -246,10 +247,7 @@ function statusJson(status: MemberStatus): JsonObject {
   });
 }
 
-/**
- * Returns the status fields that Quorate has and etcd lacks. Each is printed under its property name, so a
- * new field needs no change here.
- */
+/** Returns the status fields that Quorate has and etcd lacks. Each field is printed under its property name, so a new field of `MemberStatus` appears in the output automatically. */
 function quorateOnlyFields(status: MemberStatus): Field[] {
   return (Object.entries(status) as Field[]).filter(([name]) => !ETCDCTL_FIELDS.has(name));
 }

@@ -10,12 +10,12 @@ export type Moment = { readonly revision: number } | ParsedTime;
  *
  * @throws {CommandError} The value is invalid, or in the future.
  */
-export function parseMoment(text: string, now = STARTED_AT, flag = "--as-of"): Moment {
-  if (/^\d+$/.test(text.trim())) return { revision: parsePositiveCount(flag, text.trim()) };
-  const moment = parseTimeFlag(flag, text, now, "a revision, ");
+export function parseMoment(text: string, now = STARTED_AT, flagName = "--as-of"): Moment {
+  if (/^\d+$/.test(text.trim())) return { revision: parsePositiveCount(flagName, text.trim()) };
+  const moment = parseTimeFlag(flagName, text, now, "a revision, ");
   // Reject a future time. A wrong time zone would otherwise silently select the current state, and the
   // command would find nothing to do.
   if (moment.time > now + 60_000)
-    throw new CommandError(`${flag} ${text} is in the future: it is ${new Date(now).toISOString()} now.`);
+    throw new CommandError(`${flagName} ${text} is in the future: it is ${new Date(now).toISOString()} now.`);
   return moment;
 }

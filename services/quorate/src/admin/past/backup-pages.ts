@@ -16,30 +16,27 @@ import { RowProgress } from "../restore/row-progress";
 import { currentHeader, ignoreErrorCode, type KeySelection } from "./cluster-reads";
 import { isInPast, findOwnPastHistories, type OwnPast } from "./own-past";
 
+/** The revision at which the keys were read. */
 export interface KeyPage {
   readonly revision: number;
-  /**
-   * If the user requested a time: the highest revision that may have been written by that time. `undefined`
-   * if that revision is unknown.
-   */
+  /** Set if the user asked for the keys at a time instead of a revision: the highest revision that may have been written by that time. `undefined` if that revision is unknown. */
   readonly latestRevision?: number | undefined;
   readonly keyValues: readonly KeyValue[];
 }
 
 type Client = Pick<QuorateClient, "range" | "inspection">;
 
-/**
- * How many live keys are compared with a backup, to check that the backup is from this cluster. This many are
- * sampled from the whole store, and as many from the selected range.
- */
-const SAMPLE_SIZE = 50;
+/** The size of a sample of live keys. The sample is compared with a backup, to check that the backup is from this cluster. One sample is taken from the whole store, and another from the key range that the user selected. */
+const LIVE_KEY_SAMPLE_SIZE = 50;
 
 /**
  * An opened backup that is expected to be an earlier state of the running cluster. `check` verifies that
  * expectation.
  */
 export interface OwnBackup extends AsyncDisposable {
+  /** The restore point (the state in the backups) that was opened for reading. */
   readonly opened: OpenRestorePoint;
+  /** The backup histories of this cluster, and of the clusters that it was restored from. */
   readonly past: readonly OwnPast[];
   /**
    * Verifies that the restored state is an earlier state of this cluster. Call this before the restored state
@@ -56,25 +53,25 @@ export interface OwnBackup extends AsyncDisposable {
  * @throws {CommandError} The backup can't be read.
  */
 export async function* backupPages(
-  choice: BackupChoice,
+  backupChoice: BackupChoice,
   { range, has }: KeySelection,
   client: Client,
 ): AsyncGenerator<KeyPage, void> {
   try {
-    await using ownBackup = await openOwnBackup(choice, range, client);
+    await using ownBackup = await openOwnBackup(backupChoice, range, client);
     const { point, state } = ownBackup.opened;
     using rowProgress = new RowProgress(point);
     const checkOrigin = (lookUp: KeyLookup): void => {
       rowProgress.end();
       ownBackup.check(lookUp);
     };
-    const request = {
+    const restoreRequest = {
       ...state,
       scratchDirectory: tmpdir(),
       check: checkOrigin,
       progress: rowProgress.progress,
     };
-    for await (const page of rangeInScratchDirectory(request, { key: range.start, rangeEnd: range.end }))
+    for await (const page of rangeInScratchDirectory(restoreRequest, { key: range.start, rangeEnd: range.end }))
       yield {
         revision: point.revision,
         latestRevision: point.next?.revision,
@@ -102,10 +99,10 @@ export function explainedBackupError(error: unknown): unknown {
  * @throws The errors of `openRestorePoint`.
  */
 export async function openOwnBackup(
-  choice: BackupChoice,
+  backupChoice: BackupChoice,
   range: KeyRange,
   client: Client,
-  onHistories?: (past: readonly OwnPast[]) => void,
+  onHistories?: (ownHistories: readonly OwnPast[]) => void,
 ): Promise<OwnBackup> {
   const { clusterId } = await currentHeader({ range }, client);
   const pendingOverview = withRetries((options) => client.inspection.overview(options));
@@ -115,24 +112,22 @@ export async function openOwnBackup(
     onHistories?.(ownPast);
     return ownPast;
   };
-  // If it is unknown which cluster this cluster was restored from, the backups can't be matched by cluster
-  // identity. Only comparing a sample of live keys can then show that a backup is an earlier state of this
-  // cluster.
-  const hasUnknownSource = lineage === undefined || lineage.hasUnknownSource === true;
-  await using stack = new AsyncDisposableStack();
-  const restorePoint = stack.use(await openOwnRestorePoint(choice, findOwnPast, hasUnknownSource));
+  // It may be unknown which cluster this one was restored from. Then a backup can't be matched by its cluster id. The only evidence left is whether the backup agrees with a sample of the live keys.
+  const isRestoreSourceUnknown = lineage === undefined || lineage.hasUnknownSource === true;
+  await using cleanupStack = new AsyncDisposableStack();
+  const restorePoint = cleanupStack.use(await openOwnRestorePoint(backupChoice, findOwnPast, isRestoreSourceUnknown));
   const ownPastHistories = findOwnPast(restorePoint.histories);
-  const unchangedSample = (await liveSample(range, client)).filter(
+  const sampleUnchangedSinceBackup = (await liveSample(range, client)).filter(
     ({ modRevision }) => modRevision <= restorePoint.point.revision,
   );
   const checkOrigin = (lookUp: KeyLookup): void => {
-    const matchesSample = unchangedSample.every((live) => isSameVersion(live, lookUp(live.key)));
+    const matchesSample = sampleUnchangedSinceBackup.every((live) => isSameVersion(live, lookUp(live.key)));
     if (matchesSample && isInPast(ownPastHistories, restorePoint)) return;
     const { id } = restorePoint.history;
     const warning = `These backups are of the history ${id}, which is not known to be this cluster's past`;
     if (
-      (choice.history ?? choice.backup) === undefined &&
-      !(matchesSample && hasUnknownSource && unchangedSample.length > 0)
+      (backupChoice.history ?? backupChoice.backup) === undefined &&
+      !(matchesSample && isRestoreSourceUnknown && sampleUnchangedSinceBackup.length > 0)
     )
       throw new CommandError(
         `${warning}. Nothing was changed. To read them all the same, give --history ${id}.`,
@@ -140,7 +135,7 @@ export async function openOwnBackup(
     printWarning(`${warning}. They may have another cluster's keys`);
   };
   tuneForBulkData();
-  const resources = stack.move();
+  const resources = cleanupStack.move();
   return {
     opened: restorePoint,
     past: ownPastHistories,
@@ -152,18 +147,18 @@ export async function openOwnBackup(
 async function openOwnRestorePoint(
   choice: BackupChoice,
   findOwnPast: (histories: OpenRestorePoint["histories"]) => readonly OwnPast[],
-  hasUnknownSource: boolean,
+  isRestoreSourceUnknown: boolean,
 ): Promise<OpenRestorePoint> {
-  const open = (pointChoice: BackupChoice) =>
+  const openInOwnHistory = (pointChoice: BackupChoice) =>
     openRestorePoint(pointChoice, (allHistories) => findOwnPast(allHistories)[0]?.history);
-  const restorePoint = await open(choice).catch((error: unknown) => {
+  const restorePoint = await openInOwnHistory(choice).catch((error: unknown) => {
     const plannerError = error instanceof CommandError ? error.cause : error;
     // The cluster's own backups may begin after the requested point, so try the backups of other clusters in
     // the store. Don't do that if the newest state was requested: no other cluster's backups can stand in for
     // that state.
     if (
       !(plannerError instanceof NoSuchBackupError) ||
-      !hasUnknownSource ||
+      !isRestoreSourceUnknown ||
       parseRestoreTarget(choice) === "newest"
     )
       throw error;
@@ -179,16 +174,15 @@ async function openOwnRestorePoint(
   )
     return restorePoint;
   await restorePoint[Symbol.asyncDispose]();
-  return await open({ ...choice, toRevision: `${lastOwnRevision}` });
+  return await openInOwnHistory({ ...choice, toRevision: `${lastOwnRevision}` });
 }
 
 /**
- * Returns a sample of live keys: some from the range, some from the whole store, and `extraKeys`. Keys that
- * the user may not read are skipped. A genuine backup of this cluster must contain every sampled key that
- * hasn't changed since the backup. Comparing the sample also detects a rollback that no backup agent has
- * noticed.
+ * Returns a sample of live keys: some from the range, some from the whole store, and `extraKeys`. Keys that the user may not read are skipped.
  *
- * @param revision 0: the newest.
+ * The sample shows whether a backup is from this cluster: such a backup contains every sampled key that hasn't changed since the backup. The comparison also detects a rollback of the cluster that no backup agent has noticed.
+ *
+ * @param revision The revision at which the keys are read. 0 means the newest.
  */
 export async function liveSample(
   range: KeyRange,
@@ -197,12 +191,12 @@ export async function liveSample(
   extraKeys: readonly Bytes[] = [],
 ): Promise<KeyValue[]> {
   const readSample = async (sampleRange: KeyRange): Promise<readonly KeyValue[]> =>
-    (await withRetries((options) => client.range(sampleRange, { ...options, revision, limit: SAMPLE_SIZE })))
+    (await withRetries((options) => client.range(sampleRange, { ...options, revision, limit: LIVE_KEY_SAMPLE_SIZE })))
       .keyValues;
-  const optionalReads = [everyKey(), ...extraKeys.map(exactly)].map(
+  const readsThatMayBeDenied = [everyKey(), ...extraKeys.map(exactly)].map(
     async (sampleRange) => (await ignoreErrorCode("PERMISSION_DENIED", readSample(sampleRange))) ?? [],
   );
-  return (await Promise.all([...optionalReads, readSample(range)])).flat();
+  return (await Promise.all([...readsThatMayBeDenied, readSample(range)])).flat();
 }
 
 export function isSameVersion(

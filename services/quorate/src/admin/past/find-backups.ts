@@ -7,39 +7,36 @@ import { findRememberedBackups } from "../restore/remembered-backups";
 import type { BackupChoice } from "../restore/restore-flags";
 
 /**
- * Returns the backups to read. The running backup agent reports which backups should exist. If `--from` is
- * not given, the agent also reports where they are stored.
+ * Returns the location of the backups to read, and the settings for opening them. A running backup agent is asked which backups should exist. Without `--from`, the agent also supplies the location.
  *
- * @param reason Why the cluster's history isn't enough. This text starts the error message if no backups are
- *   found.
+ * @param reason Why the cluster's own revision history can't supply the keys. If no backups are found, the error message starts with this text.
  */
 export async function findBackupsToRead(
   flags: OutputFlags & Partial<BackupChoice>,
   cluster: string | undefined,
   reason: string,
 ): Promise<BackupChoice> {
-  // If the command has only a client address, the backup agent can be reached only with the settings from
-  // admin/env.sh. A broker that happens to run on this machine may belong to another cluster.
+  // The backup agent is reached through a broker. If the command connects only to a gRPC endpoint, the cluster's broker is known only from `admin/env.sh`, which `quorate init` wrote. Other brokers on this machine aren't tried, because they may belong to another cluster.
   const canReachAgent = cluster !== undefined || adminDirectory(process.env, flags.endpoints) !== undefined;
-  const agentBackups = canReachAgent ? await tryFindBackupTarget(flags) : undefined;
-  const defaults = flags.from === undefined ? agentBackups : undefined;
-  const { history, from = defaults?.target, clusterOf = defaults?.cluster } = flags;
-  const { encryptionKeyFile = defaults?.encryptionKeyFile } = flags;
-  const remedy = flags.dataDir === undefined ? "Give a member's --data-dir to reach one, or name" : "Name";
+  const targetFromAgent = canReachAgent ? await tryFindBackupTarget(flags) : undefined;
+  const defaultTarget = flags.from === undefined ? targetFromAgent : undefined;
+  const { history, from = defaultTarget?.target, clusterOf = defaultTarget?.cluster } = flags;
+  const { encryptionKeyFile = defaultTarget?.encryptionKeyFile } = flags;
+  const remedyOpening = flags.dataDir === undefined ? "Give a member's --data-dir to reach one, or name" : "Name";
   if (from === undefined)
     throw new CommandError(
-      `${reason}, and no backup agent answers this command. ${remedy} the backups or a snapshot: --from DIRECTORY, s3://BUCKET/PREFIX or FILE.`,
+      `${reason}, and no backup agent answers this command. ${remedyOpening} the backups or a snapshot: --from DIRECTORY, s3://BUCKET/PREFIX or FILE.`,
     );
   process.stderr.write(textLine(`Reading the backups in ${from} ...`));
   return {
     from,
     ...(flags.asOf && { asOf: flags.asOf }),
     remembered: await findRememberedBackups(
-      { target: from, s3Files: defaults?.s3Files },
+      { target: from, s3Files: defaultTarget?.s3Files },
       flags.dataDir,
-      agentBackups,
+      targetFromAgent,
     ),
-    s3Files: defaults?.s3Files,
+    s3Files: defaultTarget?.s3Files,
     ...(clusterOf && { clusterOf }),
     ...(history && { history }),
     ...(encryptionKeyFile && { encryptionKeyFile }),

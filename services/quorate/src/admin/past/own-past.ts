@@ -42,6 +42,7 @@ export function findOwnPastHistories(
   return pastHistories;
 }
 
+/** Returns true if a restore point is an earlier state of the running cluster, which means that it lies within one of `pastHistories`. */
 export function isInPast(pastHistories: readonly OwnPast[], { history, point }: RestorePlan): boolean {
   return pastHistories.some(
     (pastHistory) => pastHistory.history === history && point.revision <= pastHistory.revision,
@@ -53,12 +54,12 @@ function findSourceHistory(
   source: LineageFacts["source"],
 ): OwnPast | undefined {
   if (source === undefined) return undefined;
-  const cluster: ClusterIdentity = { clusterId: parseHexId(source.clusterId), mark: source.mark };
+  const sourceCluster: ClusterIdentity = { clusterId: parseHexId(source.clusterId), mark: source.mark };
   const history =
     source.rollbacks === undefined
-      ? historyOfCluster(histories, cluster)
+      ? historyOfCluster(histories, sourceCluster)
       : histories.find(
-          ({ lineage, branch }) => isSameCluster(lineage, cluster) && branch.rollbacks === source.rollbacks,
+          ({ lineage, branch }) => isSameCluster(lineage, sourceCluster) && branch.rollbacks === source.rollbacks,
         );
   return history && { history, revision: source.revision };
 }

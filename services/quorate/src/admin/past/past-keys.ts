@@ -19,29 +19,23 @@ export interface PastKeys {
   /** The keys, in pages. There is at least one page. */
   readonly pages: AsyncIterable<KeyPage> | Iterable<KeyPage>;
   readonly warnings: readonly string[];
-  /** Messages about selected keys that the pages lack. The list is complete once all pages have been read. */
+  /** Messages for the user about selected keys that are missing from `pages`, for example because their values were compacted. The list is complete only after all pages have been read. */
   readonly gaps: string[];
-  /**
-   * Set if the command undoes the last deletion: the deleted keys, indexed by key as a binary string. None of
-   * these keys exists now.
-   */
+  /** The deleted keys, indexed by the key's bytes as a binary string. None of these keys exists now. Set only if the command undoes the last deletion. */
   readonly deletions?: ReadonlyMap<string, DeletedKey>;
   /**
-   * Reads the same key selection at a later revision. Set if the revision that was found for a time may be
-   * inexact.
+   * Reads the same selected keys at another revision. This is set because a time can't always be mapped to an exact revision, so the caller may have to check a later one.
    *
    * @throws {CommandError} That revision can't be read.
    */
   readonly pagesAt?: (revision: number) => Promise<AsyncIterable<KeyPage>>;
 }
 
+/** A request for the selected keys as they were at an earlier time or revision. */
 export interface PastRequest {
   readonly moment: Moment;
   readonly selection: KeySelection;
-  /**
-   * True if the user has named the backups with `--from`. The backups are then preferred whenever the cluster
-   * knows only roughly which revision belongs to the requested time.
-   */
+  /** True if the user has named the backups with `--from`. If the cluster can map the requested time to a revision only roughly, the keys are then read from those backups instead. */
   readonly hasBackups: boolean;
   /** True if only the backups may be read, and not the cluster's history. */
   readonly needsBackups: boolean;
@@ -55,10 +49,7 @@ export interface PastRequest {
 
 type Client = Pick<QuorateClient, "get" | "range" | "pages" | "inspection">;
 
-/**
- * The precision of the write times in backups. A time from the cluster's history counts as exact if it is at
- * least this precise.
- */
+/** How precisely backups record the time at which a revision was written. The cluster's own mapping from a time to a revision counts as exact if it is at least this precise. */
 const BACKUP_TIME_PRECISION_MS = 2000;
 /**
  * The retry settings for fetching the timestamp of the newest revision. A revision gets its timestamp within
@@ -152,24 +143,22 @@ export async function findRevisionInHistory(
       `There is no revision ${moment.revision} yet: the cluster is at ${currentRevision}.`,
     );
   }
-  const { before, after, isBeforeTimed } = await bisectRevisionsByTime(
+  const { before: lastRevisionBefore, after: firstRevisionAfter, isBeforeTimed } = await bisectRevisionsByTime(
     currentRevision,
     ({ latest }) => latest > moment.time,
     client,
   );
   if (!isBeforeTimed) return undefined;
   const knownUntil =
-    after > currentRevision
+    firstRevisionAfter > currentRevision
       ? moment.time
-      : ((await fetchRevisionTime(after, client))?.earliest ?? moment.time);
+      : ((await fetchRevisionTime(firstRevisionAfter, client))?.earliest ?? moment.time);
   return moment.time - knownUntil > BACKUP_TIME_PRECISION_MS
-    ? { revision: before, knownUntil }
-    : { revision: before };
+    ? { revision: lastRevisionBefore, knownUntil }
+    : { revision: lastRevisionBefore };
 }
 
-/**
- * Returns the last revision that may have been written by a time; `undefined` if the cluster knows no times.
- */
+/** Returns the last revision that may have been written at or before `time`. Returns `undefined` if the cluster has no timestamps for its revisions. */
 export async function latestRevisionAt(
   time: number,
   selection: KeySelection,
@@ -177,14 +166,14 @@ export async function latestRevisionAt(
 ): Promise<number | undefined> {
   const { revision: currentRevision } = await currentHeader(selection, client);
   for (let attempt = 1; ; attempt += 1) {
-    const { before, after, isBeforeTimed, isAfterTimed } = await bisectRevisionsByTime(
+    const { before: lastRevisionBefore, after: firstRevisionAfter, isBeforeTimed, isAfterTimed } = await bisectRevisionsByTime(
       currentRevision,
       ({ earliest }) => earliest > time,
       client,
     );
-    if (isAfterTimed) return before;
+    if (isAfterTimed) return lastRevisionBefore;
     if (!isBeforeTimed) return undefined;
-    if (after > currentRevision || attempt === TIMESTAMP_RETRY.attempts) return currentRevision;
+    if (firstRevisionAfter > currentRevision || attempt === TIMESTAMP_RETRY.attempts) return currentRevision;
     await pause(TIMESTAMP_RETRY.pauseMs);
   }
 }
@@ -205,17 +194,17 @@ interface RevisionBoundary {
  */
 async function bisectRevisionsByTime(
   currentRevision: number,
-  isLater: (period: RevisionTime) => boolean,
+  isAfterSoughtTime: (period: RevisionTime) => boolean,
   client: Client,
 ): Promise<RevisionBoundary> {
   let boundary = { before: 0, after: currentRevision + 1, isBeforeTimed: false, isAfterTimed: false };
   while (boundary.after - boundary.before > 1) {
-    const middle = Math.floor((boundary.before + boundary.after) / 2);
-    const writeTime = await fetchRevisionTime(middle, client);
+    const middleRevision = Math.floor((boundary.before + boundary.after) / 2);
+    const writeTime = await fetchRevisionTime(middleRevision, client);
     const hasTime = writeTime !== undefined;
-    if (hasTime ? isLater(writeTime) : boundary.isBeforeTimed)
-      boundary = { ...boundary, after: middle, isAfterTimed: hasTime };
-    else boundary = { ...boundary, before: middle, isBeforeTimed: hasTime };
+    if (hasTime ? isAfterSoughtTime(writeTime) : boundary.isBeforeTimed)
+      boundary = { ...boundary, after: middleRevision, isAfterTimed: hasTime };
+    else boundary = { ...boundary, before: middleRevision, isBeforeTimed: hasTime };
   }
   return boundary;
 }
@@ -245,13 +234,13 @@ async function* historyPages(
   // keys are listed without values, and only the selected values are fetched.
   const keysOnly = has !== undefined;
   for await (const page of client.pages(range, { revision, keysOnly, timeoutMs: CALL_TIMEOUT_MS })) {
-    const reads = page.keyValues
+    const pendingKeyValues = page.keyValues
       .filter(({ key }) => has?.(key) ?? true)
       .map(async (listedKeyValue) =>
         keysOnly
           ? (await withRetries((options) => client.get(listedKeyValue.key, { ...options, revision })))!
           : listedKeyValue,
       );
-    yield { revision, keyValues: await Promise.all(reads) };
+    yield { revision, keyValues: await Promise.all(pendingKeyValues) };
   }
 }

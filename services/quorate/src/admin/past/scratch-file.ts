@@ -12,9 +12,10 @@ const AES_BLOCK_BYTES = 16;
  * only this process has.
  */
 export class ScratchFile implements Disposable {
+  /** The number of bytes that have been appended. */
   size = 0;
-  readonly #key: KeyObject = generateKeySync("aes", { length: 256 });
-  #descriptor: number | undefined;
+  readonly #encryptionKey: KeyObject = generateKeySync("aes", { length: 256 });
+  #fileDescriptor: number | undefined;
 
   constructor(private readonly directory = tmpdir()) {}
 
@@ -24,35 +25,35 @@ export class ScratchFile implements Disposable {
    * @throws The directory is read-only or full. Nothing more may be appended then.
    */
   append(bytes: Uint8Array): number {
-    if (this.#descriptor === undefined) {
+    if (this.#fileDescriptor === undefined) {
       const path = join(this.directory, `quorate-scratch-${randomUUID()}`);
-      this.#descriptor = openSync(path, "wx+", 0o600);
+      this.#fileDescriptor = openSync(path, "wx+", 0o600);
       unlinkSync(path);
     }
-    writeFileSync(this.#descriptor, this.#applyCipher(bytes, this.size));
+    writeFileSync(this.#fileDescriptor, this.#applyCipher(bytes, this.size));
     this.size += bytes.length;
     return this.size - bytes.length;
   }
 
   /** Reads and decrypts `length` bytes at `position`. Returns fewer bytes only at the end of the file. */
   readonly readAt = (position: number, length: number): Uint8Array => {
-    invariant(this.#descriptor !== undefined, "a scratch file is read only while it is open");
+    invariant(this.#fileDescriptor !== undefined, "a scratch file is read only while it is open");
     const bytes = Buffer.allocUnsafe(Math.max(Math.min(length, this.size - position), 0));
-    const bytesRead = readSync(this.#descriptor, bytes, 0, bytes.length, position);
+    const bytesRead = readSync(this.#fileDescriptor, bytes, 0, bytes.length, position);
     invariant(bytesRead === bytes.length, "a scratch file has all that was appended");
     return this.#applyCipher(bytes, position);
   };
 
   [Symbol.dispose](): void {
-    if (this.#descriptor !== undefined) closeSync(this.#descriptor);
-    this.#descriptor = undefined;
+    if (this.#fileDescriptor !== undefined) closeSync(this.#fileDescriptor);
+    this.#fileDescriptor = undefined;
   }
 
-  /** Encrypts or decrypts, which is the same in counter mode. */
+  /** Encrypts or decrypts the bytes at `position` of the file. In AES counter mode, both are the same operation. */
   #applyCipher(bytes: Uint8Array, position: number): Uint8Array {
-    const counter = new Uint8Array(AES_BLOCK_BYTES);
-    writeUint64(counter, 8, Math.floor(position / AES_BLOCK_BYTES));
-    const cipher = createCipheriv("aes-256-ctr", this.#key, counter);
+    const counterBlock = new Uint8Array(AES_BLOCK_BYTES);
+    writeUint64(counterBlock, 8, Math.floor(position / AES_BLOCK_BYTES));
+    const cipher = createCipheriv("aes-256-ctr", this.#encryptionKey, counterBlock);
     cipher.update(new Uint8Array(position % AES_BLOCK_BYTES));
     return cipher.update(bytes);
   }

@@ -1,14 +1,11 @@
 /**
- * The evidence for deciding whether a snapshot is from the running cluster's own past.
+ * The evidence for deciding whether an etcd snapshot is an earlier state of the running cluster.
  *
- * A snapshot has no cluster id, and a restore would change that id anyway. Its members may all have been
- * replaced, and two clusters with the same peer URLs have the same member ids. So only the data can decide. A
- * Kubernetes cluster is identified by the UID of its namespace `kube-system`. But a clone has that UID too,
- * so a sample of the live keys must also be in the snapshot, with the same values and revisions. Whatever
- * keys are selected, the sample includes the last writes before the snapshot that the cluster still shows,
- * because two clones differ in every write since they diverged.
+ * Ids can't decide this. A snapshot has no cluster id, and a restore would change that id anyway. All members may have been replaced since the snapshot. And two clusters with the same peer URLs have the same member ids.
  *
- * Without a UID, equal keys could come from the same script, so a shared member is needed as well.
+ * So the data decide. A Kubernetes cluster is identified by the UID of its namespace `kube-system`. A clone has the same UID, so the snapshot must also contain a sample of the live keys, with the same values and revisions. The sample always includes the newest writes before the snapshot that the cluster still has, because two clones differ in every write since they diverged.
+ *
+ * Without a UID, equal keys are weak evidence: the same script may have written them to two clusters. The snapshot and the cluster must then also have a member in common.
  */
 import { binaryString, equalBytes, hexId } from "@quorate/base";
 import { everyKey, type KeyRange, type KeyValue, type QuorateClient } from "@quorate/client";
@@ -27,12 +24,14 @@ export interface OriginEvidence {
    * encrypted.
    */
   readonly snapshotUid: string | undefined;
+  /** The UID of the namespace `kube-system` in the running cluster. */
   readonly liveUid: string | undefined;
   /**
    * A sample of keys that existed in the cluster at the snapshot's revision, and may have changed since. Each
    * pair has the cluster's version of the key and the snapshot's version.
    */
   readonly sample: readonly { readonly live: KeyValue; readonly saved: KeyValue | undefined }[];
+  /** True if a current member of the cluster is also listed in the snapshot. */
   readonly sharesMember: boolean;
 }
 
@@ -53,9 +52,9 @@ export function snapshotRejectionReason(evidence: OriginEvidence): string | unde
   const hasUids = snapshotUid !== undefined && liveUid !== undefined;
   if (hasUids && snapshotUid !== liveUid)
     return `is of another cluster: its namespace kube-system has the UID ${snapshotUid}, and this cluster's has ${liveUid}`;
-  const otherClusterText = "is of another cluster, or of a state that a restore has given up";
+  const otherClusterReason = "is of another cluster, or of a state that a restore has given up";
   if (snapshotRevision > liveRevision)
-    return `${otherClusterText}: it has revision ${snapshotRevision}, and this cluster only ${liveRevision}`;
+    return `${otherClusterReason}: it has revision ${snapshotRevision}, and this cluster only ${liveRevision}`;
   const isUnchangedSinceSnapshot = ({ live }: OriginEvidence["sample"][number]): boolean =>
     live.modRevision <= snapshotRevision;
   const mismatchedKey = sample.find((pair) =>
@@ -64,7 +63,7 @@ export function snapshotRejectionReason(evidence: OriginEvidence): string | unde
       : pair.live.createRevision !== pair.saved?.createRevision,
   )?.live;
   if (mismatchedKey !== undefined)
-    return `${otherClusterText}: it lacks ${mismatchedKey.keyText} as this cluster wrote it at revision ${lastKnownWrite(mismatchedKey, snapshotRevision)}`;
+    return `${otherClusterReason}: it lacks ${mismatchedKey.keyText} as this cluster wrote it at revision ${lastKnownWriteRevision(mismatchedKey, snapshotRevision)}`;
   const unchangedPairs = sample.filter(isUnchangedSinceSnapshot);
   // An equal encrypted value proves the origin: Kubernetes' encryption is randomized, so no other cluster has
   // written the same bytes.
@@ -88,8 +87,8 @@ export async function requireOwnSnapshot(
   const { revision: liveRevision } = await currentHeader(selection, client);
   // If the snapshot's revision isn't compacted, sample the cluster at that revision. Then keys that have
   // changed since can be compared too.
-  const isInHistory = await isReadable(snapshot.revision, selection, client);
-  const sampleRevision = isInHistory ? snapshot.revision : liveRevision;
+  const isSnapshotRevisionReadable = await isReadable(snapshot.revision, selection, client);
+  const sampleRevision = isSnapshotRevisionReadable ? snapshot.revision : liveRevision;
   const kubeSystemKey = `${kubernetesPrefix}namespaces/kube-system`;
   const findNewestKeysIn = (range: KeyRange): Promise<Uint8Array[]> =>
     newestKeys(snapshot.revision, sampleRevision, range, client);
@@ -103,7 +102,7 @@ export async function requireOwnSnapshot(
   const sampledKeys = new Set(liveKeyValues.map(({ key }) => binaryString(key)));
   const isSampled = (key: Uint8Array): boolean => sampledKeys.has(binaryString(key));
   const snapshotKeyValues = [...snapshot.keysAt(snapshot.revision, { range: everyKey(), has: isSampled })];
-  const kubeSystemUid = (keyValues: readonly KeyValue[]): string | undefined => {
+  const findKubeSystemUid = (keyValues: readonly KeyValue[]): string | undefined => {
     const kubeSystem = keyValues.find(({ keyText }) => keyText === kubeSystemKey);
     return kubeSystem && textAt(decodeObject(kubeSystem.value), "metadata", "uid");
   };
@@ -111,8 +110,8 @@ export async function requireOwnSnapshot(
   const rejectionReason = snapshotRejectionReason({
     snapshotRevision: snapshot.revision,
     liveRevision,
-    snapshotUid: kubeSystemUid(snapshotKeyValues),
-    liveUid: kubeSystemUid(liveKeyValues),
+    snapshotUid: findKubeSystemUid(snapshotKeyValues),
+    liveUid: findKubeSystemUid(liveKeyValues),
     sample: liveKeyValues
       .filter(({ createRevision }) => createRevision <= snapshot.revision)
       .map((keyValue) => ({
@@ -132,27 +131,24 @@ export async function requireOwnSnapshot(
  * Returns the last revision at or before `maxRevision` at which the key is known to have been written. That
  * is its mod revision, or else its create revision.
  */
-function lastKnownWrite({ createRevision, modRevision }: KeyValue, maxRevision: number): number {
+function lastKnownWriteRevision({ createRevision, modRevision }: KeyValue, maxRevision: number): number {
   return modRevision <= maxRevision ? modRevision : createRevision;
 }
 
-/**
- * Lists the range at `revision`, and returns the keys with the most recent known writes at or before
- * `maxRevision`.
- */
+/** Returns the keys of the range that were written last, counting only writes at or before `maxRevision`. The range is read at `readRevision`. */
 async function newestKeys(
   maxRevision: number,
-  revision: number,
+  readRevision: number,
   range: KeyRange,
   client: Client,
 ): Promise<Uint8Array[]> {
   let newestKeyValues: KeyValue[] = [];
-  for await (const page of client.pages(range, { revision, keysOnly: true, timeoutMs: CALL_TIMEOUT_MS }))
+  for await (const page of client.pages(range, { revision: readRevision, keysOnly: true, timeoutMs: CALL_TIMEOUT_MS }))
     newestKeyValues = [
       ...newestKeyValues,
       ...page.keyValues.filter(({ createRevision }) => createRevision <= maxRevision),
     ]
-      .sort((a, b) => lastKnownWrite(b, maxRevision) - lastKnownWrite(a, maxRevision))
+      .sort((a, b) => lastKnownWriteRevision(b, maxRevision) - lastKnownWriteRevision(a, maxRevision))
       .slice(0, NEWEST_KEYS_SAMPLE_SIZE);
   return newestKeyValues.map(({ key }) => key);
 }

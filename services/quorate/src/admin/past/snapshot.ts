@@ -38,9 +38,11 @@ export function isSnapshotFile(from: string | undefined): from is string {
 
 /** A file of `etcdctl snapshot save`, from which earlier versions of keys are read. */
 export class Snapshot implements Disposable {
+  /** The newest revision in the snapshot. */
   readonly revision: number;
   /** The oldest readable revision. A snapshot has the cluster's history back to the last compaction. */
   readonly oldestRevision: number;
+  /** The versions of the keys that the snapshot contains. */
   readonly history: EtcdHistory;
   /** The ids of the members, in hexadecimal. */
   readonly memberIds: readonly string[];
@@ -65,9 +67,9 @@ export class Snapshot implements Disposable {
   static async open(path: string): Promise<Snapshot> {
     using files = new DisposableStack();
     try {
-      const input = files.use(new InputFile(path));
-      const isZipped = detectFileKind(input.readAt(0, FILE_HEAD_BYTES)) === "a zip archive";
-      const { size, readAt } = isZipped ? await unzip(path, files.use(new ScratchFile())) : input;
+      const snapshotFile = files.use(new InputFile(path));
+      const isZipped = detectFileKind(snapshotFile.readAt(0, FILE_HEAD_BYTES)) === "a zip archive";
+      const { size, readAt } = isZipped ? await unzip(path, files.use(new ScratchFile())) : snapshotFile;
       if (!hasSnapshotDigest(size) || !isDatabase(readAt))
         throw new Error("it is not a whole file of `etcdctl snapshot save`, or a zip archive with one");
       checkSnapshotDigest({ path, size, readAt });
@@ -88,15 +90,15 @@ export class Snapshot implements Disposable {
       throw new CommandError(
         `${this.path} has the revisions ${this.oldestRevision} to ${this.revision}, but not ${revision}. Give one of those, or another snapshot.`,
       );
-    for (const stored of this.history.keysAt(revision, (key) => isSelected(key, selection)))
+    for (const storedKeyValue of this.history.keysAt(revision, (key) => isSelected(key, selection)))
       yield new KeyValue({
         // Copy the bytes, because a view would keep the whole database page in memory.
-        key: copyBytes(stored.key),
-        value: copyBytes(stored.value),
-        createRevision: Number(signedId(stored.createRevision)),
-        modRevision: Number(signedId(stored.modRevision)),
-        version: Number(signedId(stored.version)),
-        lease: signedId(stored.lease),
+        key: copyBytes(storedKeyValue.key),
+        value: copyBytes(storedKeyValue.value),
+        createRevision: Number(signedId(storedKeyValue.createRevision)),
+        modRevision: Number(signedId(storedKeyValue.modRevision)),
+        version: Number(signedId(storedKeyValue.version)),
+        lease: signedId(storedKeyValue.lease),
       });
   }
 
@@ -105,14 +107,14 @@ export class Snapshot implements Disposable {
    */
   *pagesAt(revision: number, selection: KeySelection): Generator<KeyPage> {
     let keyValues: KeyValue[] = [];
-    let bytes = 0;
+    let pageValueBytes = 0;
     for (const keyValue of this.keysAt(revision, selection)) {
-      bytes += keyValue.value.length;
+      pageValueBytes += keyValue.value.length;
       keyValues.push(keyValue);
-      if (keyValues.length < PAGE_LIMITS.keys && bytes < PAGE_LIMITS.bytes) continue;
+      if (keyValues.length < PAGE_LIMITS.keys && pageValueBytes < PAGE_LIMITS.bytes) continue;
       yield { revision, latestRevision: revision, keyValues };
       keyValues = [];
-      bytes = 0;
+      pageValueBytes = 0;
     }
     yield { revision, latestRevision: revision, keyValues };
   }
@@ -139,6 +141,6 @@ async function unzip(path: string, scratchFile: ScratchFile): Promise<ScratchFil
 
 export function isSelected(key: Uint8Array, { range: { start, end }, has }: KeySelection): boolean {
   if (end === undefined) return equalBytes(key, start);
-  const isUnbounded = end.length <= 1 && !end[0];
-  return compareBytes(key, start) >= 0 && (isUnbounded || compareBytes(key, end) < 0) && (has?.(key) ?? true);
+  const hasNoUpperBound = end.length <= 1 && !end[0];
+  return compareBytes(key, start) >= 0 && (hasNoUpperBound || compareBytes(key, end) < 0) && (has?.(key) ?? true);
 }

@@ -13,13 +13,12 @@ import { queueNamed, warnIfMissing } from "./named-queue";
 
 /** Describes how a command changes the queue jobs that the user has named. */
 interface JobsChange {
-  /**
-   * The JSON field that holds the number of changed jobs. This name is also the label of the progress line.
-   */
+  /** The name under which the number of changed jobs is reported, such as `cancelled`. It is both a field of the JSON output and the label of the progress line. */
   readonly field: string;
   readonly formatSummary: (count: number) => string;
   /** The job states that allow this change, as text for the error message. */
   readonly states: string;
+  /** Changes one job. Returns false if the queue has no job with this id in one of the allowed states. */
   readonly changeJob: (queue: Queue, id: string, options: { readonly timeoutMs: number }) => Promise<boolean>;
   /** The operation to apply to all dead jobs. Set only with `--all`. */
   readonly allDead?: "retry" | "deleteDead";
@@ -30,8 +29,8 @@ export function cancelCommand(): Command {
     .description("delete jobs that are waiting, delayed or dead")
     .argument("<queue>")
     .argument("<ids...>")
-    .action((name: string, ids: string[], flags: OutputFlags) =>
-      changeJobs(name, ids, flags, {
+    .action((queueName: string, ids: string[], flags: OutputFlags) =>
+      changeJobs(queueName, ids, flags, {
         field: "cancelled",
         formatSummary: (count) => `${count} ${count === 1 ? "job was" : "jobs were"} cancelled`,
         states: "waiting, delayed or dead",
@@ -46,11 +45,11 @@ export function rescheduleCommand(): Command {
     .argument("<queue>")
     .argument("<ids...>")
     .requiredOption("--delay <duration>", "time from now, such as 90s or 2h30m; 0 lets the jobs run now")
-    .action((name: string, ids: string[], flags: OutputFlags & { readonly delay: string }) => {
+    .action((queueName: string, ids: string[], flags: OutputFlags & { readonly delay: string }) => {
       const delayMs = parseDurationMs(flags.delay);
       if (delayMs === undefined)
         throw usageError(`--delay "${flags.delay}" is not a time such as 90s, 2h30m or 0.`);
-      return changeJobs(name, ids, flags, {
+      return changeJobs(queueName, ids, flags, {
         field: "rescheduled",
         formatSummary: (count) => `${count} ${count === 1 ? "job was" : "jobs were"} rescheduled`,
         states: "waiting or delayed",
@@ -76,16 +75,16 @@ export function deleteDeadCommand(): Command {
 function deadJobsCommand(
   commandName: string,
   queueMethod: "retry" | "deleteDead",
-  texts: Pick<JobsChange, "field" | "formatSummary">,
+  outputTexts: Pick<JobsChange, "field" | "formatSummary">,
 ): Command {
   return clusterCommand(commandName)
     .argument("<queue>")
     .argument("[ids...]")
     .option("--all", "all dead jobs of the queue")
-    .action((name: string, ids: string[], flags: OutputFlags & { readonly all?: boolean }) => {
+    .action((queueName: string, ids: string[], flags: OutputFlags & { readonly all?: boolean }) => {
       if (ids.length > 0 === (flags.all === true)) throw usageError("Give the ids of dead jobs, or --all.");
-      return changeJobs(name, ids, flags, {
-        ...texts,
+      return changeJobs(queueName, ids, flags, {
+        ...outputTexts,
         states: "dead",
         changeJob: (queue, id, options) => queue[queueMethod](id, options),
         ...(flags.all === true && { allDead: queueMethod }),
@@ -94,28 +93,28 @@ function deadJobsCommand(
 }
 
 function changeJobs(
-  name: string,
-  ids: readonly string[],
+  queueName: string,
+  jobIds: readonly string[],
   flags: OutputFlags,
   { field, formatSummary, states: allowedStatesText, changeJob, allDead }: JobsChange,
 ): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
   const timeoutMs = parseRequestTimeoutMs(flags);
   return withClient(flags, async (client) => {
-    const queue = queueNamed(name, client);
-    const counts = await queue.counts();
-    warnIfMissing(name, counts);
+    const queue = queueNamed(queueName, client);
+    const jobCounts = await queue.counts();
+    warnIfMissing(queueName, jobCounts);
     const progress = new ProgressLine(process.stderr, "jobs");
     const missingIds: string[] = [];
     let changedCount = 0;
     const onChanged = (jobCount: number): void => {
       changedCount += jobCount;
-      progress.set(field, changedCount, allDead === undefined ? ids.length : counts.dead);
+      progress.set(field, changedCount, allDead === undefined ? jobIds.length : jobCounts.dead);
     };
     const exitCode = await interruptible(async (signal) => {
       try {
         if (allDead !== undefined) await queue.changeAllDead(allDead, { timeoutMs, signal, onChanged });
-        for (const id of ids) {
+        for (const id of jobIds) {
           if (signal.aborted) break;
           if (await changeJob(queue, id, { timeoutMs })) onChanged(1);
           else missingIds.push(id);
@@ -136,7 +135,7 @@ function changeJobs(
     }
     if (missingIds.length > 0)
       throw new CommandError(
-        `The queue ${name} has no ${allowedStatesText} job ${missingIds.join(", ")}.`,
+        `The queue ${queueName} has no ${allowedStatesText} job ${missingIds.join(", ")}.`,
         1,
       );
   });

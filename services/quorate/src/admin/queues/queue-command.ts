@@ -14,7 +14,7 @@ import { deadCommand, jobsCommand, showCommand } from "./show-jobs";
 
 /** `quorate queue`. */
 export function queueCommand(): Command {
-  const list = clusterCommand("list")
+  const listCommand = clusterCommand("list")
     .description("show the queues that have jobs or are paused, and the number of jobs in each")
     .argument("[prefix]", "default: all keys", argToBytes)
     .action((keyPrefix: Uint8Array | undefined, flags: OutputFlags) => {
@@ -23,7 +23,7 @@ export function queueCommand(): Command {
     });
   return new Command("queue")
     .description("show, pause and resume work queues, and show and change their jobs")
-    .addCommand(list)
+    .addCommand(listCommand)
     .addCommand(jobsCommand())
     .addCommand(showCommand())
     .addCommand(deadCommand())
@@ -31,31 +31,31 @@ export function queueCommand(): Command {
     .addCommand(rescheduleCommand())
     .addCommand(retryCommand())
     .addCommand(deleteDeadCommand())
-    .addCommand(pauseCommand("pause").description("stop workers from taking jobs; running jobs finish"))
-    .addCommand(pauseCommand("resume").description("let the workers of a paused queue go on"));
+    .addCommand(pauseOrResumeCommand("pause").description("stop workers from taking jobs; running jobs finish"))
+    .addCommand(pauseOrResumeCommand("resume").description("let the workers of a paused queue go on"));
 }
 
-function pauseCommand(verb: "pause" | "resume"): Command {
+function pauseOrResumeCommand(verb: "pause" | "resume"): Command {
   return clusterCommand(verb)
     .argument("<queue>")
-    .action((name: string, flags: OutputFlags) => {
+    .action((queueName: string, flags: OutputFlags) => {
       const isJson = wantsJson(flags);
       const timeoutMs = parseRequestTimeoutMs(flags);
       return withClient(flags, async (client) => {
-        const queue = queueNamed(name, client);
-        warnIfMissing(name, await queue.counts());
-        const changed = await queue[verb]({ timeoutMs });
+        const queue = queueNamed(queueName, client);
+        warnIfMissing(queueName, await queue.counts());
+        const hasStateChanged = await queue[verb]({ timeoutMs });
         const { taken: runningJobCount } = await queue.counts();
         const messagesByVerb = {
           pause: [
-            `The queue ${name} ${changed ? "is paused" : "was paused already"}. Jobs that are still running: ${runningJobCount}.`,
+            `The queue ${queueName} ${hasStateChanged ? "is paused" : "was paused already"}. Jobs that are still running: ${runningJobCount}.`,
             PAUSE_CAVEAT_TEXT,
           ],
-          resume: [`The queue ${name} ${changed ? "is resumed" : "was not paused"}.`],
+          resume: [`The queue ${queueName} ${hasStateChanged ? "is resumed" : "was not paused"}.`],
         };
         process.stdout.write(
           isJson
-            ? jsonLine({ paused: verb === "pause", changed, running: runningJobCount })
+            ? jsonLine({ paused: verb === "pause", changed: hasStateChanged, running: runningJobCount })
             : textLines(messagesByVerb[verb]),
         );
       });

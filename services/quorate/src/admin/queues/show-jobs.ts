@@ -11,7 +11,7 @@ import { shellQuote } from "../../terminal/command-name";
 import { wholeNumber } from "../../terminal/whole-number";
 import { queueNamed, warnIfMissing } from "./named-queue";
 
-const DEAD_JOBS_MAX = 10_000;
+const LISTED_DEAD_JOBS_MAX = 10_000;
 
 interface JobsFlags extends OutputFlags {
   readonly state: JobState;
@@ -26,20 +26,20 @@ export function jobsCommand(): Command {
     .addOption(new Option("--state <state>", "the state of the jobs").choices(JOB_STATES).default("waiting"))
     .option("--limit <count>", "largest number of jobs to show", "100")
     .option("--after <position>", "go on behind the page that has printed this position")
-    .action((name: string, flags: JobsFlags) => {
+    .action((queueName: string, flags: JobsFlags) => {
       const { state, after } = flags;
       const isJson = wantsJson(flags);
       const limit = wholeNumber("--limit", flags.limit, { min: 1, max: PAGE_JOBS_MAX });
       const invalidCursorReason = cursorProblem(state, after);
       if (invalidCursorReason !== undefined) throw usageError(`--after ${invalidCursorReason}.`);
       return withClient(flags, async (client) => {
-        const queue = queueNamed(name, client);
-        const { jobs, next } = await queue.list(state, { after, limit });
-        if (jobs.length === 0) warnIfMissing(name, await queue.counts());
-        if (isJson) return void process.stdout.write(jsonLine({ jobs: jobs.map(jobToJson), next }));
-        const noJobsText = `The queue ${name} has no ${after === undefined ? "" : "more "}${state} jobs.`;
+        const queue = queueNamed(queueName, client);
+        const { jobs, next: nextPageCursor } = await queue.list(state, { after, limit });
+        if (jobs.length === 0) warnIfMissing(queueName, await queue.counts());
+        if (isJson) return void process.stdout.write(jsonLine({ jobs: jobs.map(jobToJson), next: nextPageCursor }));
+        const noJobsText = `The queue ${queueName} has no ${after === undefined ? "" : "more "}${state} jobs.`;
         process.stdout.write(jobs.length === 0 ? textLine(noJobsText) : jobTable(state, jobs));
-        if (next !== undefined) process.stdout.write(textLine(`The next page: --after ${shellQuote(next)}`));
+        if (nextPageCursor !== undefined) process.stdout.write(textLine(`The next page: --after ${shellQuote(nextPageCursor)}`));
       });
     });
 }
@@ -49,12 +49,12 @@ export function showCommand(): Command {
     .description("show one job with its whole payload, and the stack trace of a dead job")
     .argument("<queue>")
     .argument("<id>")
-    .action((name: string, id: string, flags: OutputFlags) => {
+    .action((queueName: string, id: string, flags: OutputFlags) => {
       const isJson = wantsJson(flags);
       return withClient(flags, async (client) => {
-        const job = await queueNamed(name, client).get(id);
+        const job = await queueNamed(queueName, client).get(id);
         if (job === undefined)
-          throw new CommandError(`The queue ${name} has no job ${id}. A finished job is deleted.`, 1);
+          throw new CommandError(`The queue ${queueName} has no job ${id}. A finished job is deleted.`, 1);
         process.stdout.write(isJson ? jsonLine(jobToJson(job)) : textLines(formatJobLines(job)));
       });
     });
@@ -65,12 +65,12 @@ export function deadCommand(): Command {
     .description("show the dead jobs (dead-letter queue), oldest first, and why they failed")
     .argument("<queue>")
     .option("--limit <count>", "largest number of jobs to show", "100")
-    .action((name: string, flags: OutputFlags & { readonly limit: string }) => {
+    .action((queueName: string, flags: OutputFlags & { readonly limit: string }) => {
       const options = {
         isJson: wantsJson(flags),
-        limit: wholeNumber("--limit", flags.limit, { min: 1, max: DEAD_JOBS_MAX }),
+        limit: wholeNumber("--limit", flags.limit, { min: 1, max: LISTED_DEAD_JOBS_MAX }),
       };
-      return withClient(flags, (client) => printDeadJobs(name, options, client));
+      return withClient(flags, (client) => printDeadJobs(queueName, options, client));
     });
 }
 
@@ -79,7 +79,7 @@ export function deadCommand(): Command {
  * (the id that the application chose). A unique id ends with the custom id.
  */
 function jobTable(state: JobState, jobs: readonly FoundJob[]): Uint8Array {
-  const columns: Record<string, (job: FoundJob) => string | number | undefined> = {
+  const cellGettersByTitle: Record<string, (job: FoundJob) => string | number | undefined> = {
     ID: (job) => job.uniqueId,
     ...(state === "delayed" && { DUE: (job: FoundJob) => job.dueTime?.toISOString() }),
     ATTEMPTS: (job) => job.attempts,
@@ -89,8 +89,8 @@ function jobTable(state: JobState, jobs: readonly FoundJob[]): Uint8Array {
     }),
     PAYLOAD: (job) => truncateText(job.text),
   };
-  const rows = jobs.map((job) => Object.values(columns).map((getCell) => `${getCell(job) ?? ""}`));
-  return table(Object.keys(columns), rows);
+  const rows = jobs.map((job) => Object.values(cellGettersByTitle).map((getCell) => `${getCell(job) ?? ""}`));
+  return table(Object.keys(cellGettersByTitle), rows);
 }
 
 function jobToJson({
@@ -132,25 +132,24 @@ function formatJobLines(job: FoundJob): string[] {
 }
 
 async function printDeadJobs(
-  name: string,
+  queueName: string,
   { isJson, limit }: { readonly isJson: boolean; readonly limit: number },
   client: QuorateClient,
 ): Promise<void> {
-  const queue = queueNamed(name, client);
-  warnIfMissing(name, await queue.counts());
+  const queue = queueNamed(queueName, client);
+  warnIfMissing(queueName, await queue.counts());
   const jobs: DeadJobFields[] = [];
   const seenIds = new Set<string>();
   let hasMore = false;
   for await (const job of queue.dead()) {
     hasMore = jobs.length === limit;
     if (hasMore) break;
-    // Several dead jobs may share an application-chosen id, and commands resolve that id to the oldest job.
-    // So the later jobs are shown with their unique id.
+    // Several dead jobs may have the same custom id (the id that the application chose). Other commands take a custom id to mean the oldest of these jobs. So each later job is shown with its unique id instead.
     jobs.push({ ...deadJobFields(job, isJson), ...(seenIds.has(job.id) && { id: job.uniqueId }) });
     seenIds.add(job.id);
   }
   if (isJson) return void process.stdout.write(jsonLine({ jobs, more: hasMore }));
-  if (jobs.length === 0) return void process.stdout.write(textLine(`The queue ${name} has no dead jobs.`));
+  if (jobs.length === 0) return void process.stdout.write(textLine(`The queue ${queueName} has no dead jobs.`));
   const rows = jobs.map((job) => Object.values(job).map((field) => `${field ?? ""}`));
   process.stdout.write(table(["ID", "GIVEN UP", "ATTEMPTS", "REASON", "PAYLOAD"], rows));
   if (hasMore) process.stdout.write(textLine("There are more. A higher --limit shows them."));

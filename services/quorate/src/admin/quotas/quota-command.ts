@@ -14,7 +14,7 @@ type QuotaAction = (owner: QuotaOwner | undefined, flags: OutputFlags & LimitFla
 
 /** `quorate quota set`, `list` and `remove`. */
 export function quotaCommand(): Command {
-  const setCommand = quotaSubcommand("set", (optionalOwner, flags) => {
+  const quotaSetCommand = quotaSubcommand("set", (optionalOwner, flags) => {
     const owner = requireOwner(optionalOwner);
     const limits = parseLimits(owner, flags);
     return printCall(
@@ -25,9 +25,9 @@ export function quotaCommand(): Command {
   }).description("set the quota of a prefix or a user, in place of all limits that it had");
   for (const name of QUOTA_LIMIT_NAMES) {
     const { appliesTo, value, help } = LIMIT_FLAGS[name];
-    setCommand.option(`--${name} <${value}>`, `for a ${appliesTo.join(" or ")}: ${help}`);
+    quotaSetCommand.option(`--${name} <${value}>`, `for a ${appliesTo.join(" or ")}: ${help}`);
   }
-  setCommand.addHelpText(
+  quotaSetCommand.addHelpText(
     "after",
     "\nSizes: KB, MB, GB and TB are powers of 1000. KiB, MiB, GiB and TiB are powers of 1024.",
   );
@@ -44,7 +44,7 @@ export function quotaCommand(): Command {
   }).description("remove the quota of a prefix or a user");
   return new Command("quota")
     .description("manage the storage quotas and rate limits of prefixes and users")
-    .addCommand(setCommand)
+    .addCommand(quotaSetCommand)
     .addCommand(listCommand)
     .addCommand(removeCommand);
 }
@@ -58,8 +58,7 @@ function quotaSubcommand(name: string, action: QuotaAction): Command {
   command.on("option:user", (user: string) => userFlagValues.push(user));
   return command.action((prefix: Uint8Array | undefined) => {
     const { owner, login } = ownerAndLogin(prefix, userFlagValues);
-    // Store the login as the command's `user` option, because the advice that is printed after a failure also
-    // reads that option.
+    // Overwrite the command's `user` option with the login, without the quota's owner. The code that prints advice after a failure reads that option too.
     return action(owner, command.setOptionValue("user", login).opts());
   });
 }

@@ -42,10 +42,10 @@ export function renderQuotas(quotas: readonly Quota[], format: OutputFormat): Ui
 }
 
 function quotaLine(quota: Quota): string {
-  const parts = limitRows(quota).map(({ resource, used, limit, share }) =>
+  const limitTexts = limitRows(quota).map(({ resource, used, limit, share }) =>
     used === "" ? `${resource} ${limit}` : `${resource} ${used} of ${limit} (${share})`,
   );
-  return `${quotaTitle(quota)}: ${parts.join(", ")}`;
+  return `${quotaTitle(quota)}: ${limitTexts.join(", ")}`;
 }
 
 function quotaTitle(quota: Quota): string {

@@ -34,11 +34,11 @@ import { NEXT_STEPS, printLines } from "./plan-lines";
 import { logLockHolder } from "./survey";
 import { deleteWitnessObjects } from "./witness-lines";
 
-/** Carries out `quorate recover --keep`: makes this side of a split brain the surviving cluster. */
+/** Carries out `quorate recover --keep`, which ends a split brain. The side to which this machine's member belongs stays the cluster, and the other side's members join it. */
 export async function keepSide(plan: KeepPlan): Promise<void> {
   const dataDir = dataDirectoryHandle(plan.directory.path);
-  const wasRunning = logLockHolder(dataDir.directory) !== undefined;
-  await finishRecovery(dataDir, storeInPlaceIntent(dataDir, createKeepIntent(plan, Date.now())), wasRunning);
+  const wasMemberRunning = logLockHolder(dataDir.directory) !== undefined;
+  await finishRecovery(dataDir, storeInPlaceIntent(dataDir, createKeepIntent(plan, Date.now())), wasMemberRunning);
   printLines("Kept: the members of the other side join this one once they reach this member.");
 }
 
@@ -53,7 +53,7 @@ export async function makeNewCluster(
   backup: OpenRestorePoint | undefined,
 ): Promise<void> {
   const dataDir = dataDirectoryHandle(plan.directory.path);
-  const wasRunning = logLockHolder(dataDir.directory) !== undefined;
+  const wasMemberRunning = logLockHolder(dataDir.directory) !== undefined;
   const clusterId = randomClusterId(true);
   mkdirSync(dataDir.directory, { recursive: true, mode: 0o700 });
   recordFormerVoters(dataDir, clusterId, votersToRegain(plan));
@@ -61,10 +61,9 @@ export async function makeNewCluster(
   const expectedOutcome = restoreIntent
     ? await storeRestoreIntent(plan, restoreIntent, backup)
     : storeInPlaceIntent(dataDir, createInPlaceIntent(plan, clusterId, Date.now()));
-  // Delete the witness objects before waiting for the recovery, because the operator may interrupt the wait.
-  // A later run would only resume the stored recovery, and would not delete them.
+  // Delete the old cluster's objects in the witness store before waiting for the recovery to finish. The operator may interrupt the wait, and a second run of the command only resumes the recovery, without deleting them.
   printLines(...(await deleteWitnessObjects(plan.survey, plan.clone !== undefined)));
-  await finishRecovery(dataDir, expectedOutcome, wasRunning);
+  await finishRecovery(dataDir, expectedOutcome, wasMemberRunning);
   const quarantinePath = restoreIntent && join(dataDir.directory, restoreIntent.aside);
   const formerDataHint =
     quarantinePath !== undefined && existsSync(quarantinePath)
@@ -76,6 +75,7 @@ export async function makeNewCluster(
   );
 }
 
+/** Records in the data directory that its member must become the new cluster, with the data that it has. Returns the outcome that shows that this has happened. */
 function storeInPlaceIntent(
   { nodeDir }: DataDirectoryHandle,
   recoveryIntent: RecoveryIntent,
@@ -87,6 +87,7 @@ function storeInPlaceIntent(
   };
 }
 
+/** Builds the on-disk record of a recovery that first restores the chosen copy into the data directory. */
 function buildRestoreIntent(
   plan: NewClusterPlan,
   clusterId: bigint,
@@ -114,6 +115,7 @@ function buildRestoreIntent(
   };
 }
 
+/** Stores the record of a recovery in the data directory. If the chosen copy is a backup or quarantined data, also prepares the restored data there. */
 async function storeRestoreIntent(
   { directory: { path }, chosen: chosenCopy }: NewClusterPlan,
   recoveryIntent: RestoreRecoveryIntent,

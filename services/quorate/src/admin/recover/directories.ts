@@ -42,10 +42,7 @@ export function resolveDataDirectories(dataDirFlags: readonly string[] | undefin
   );
 }
 
-/**
- * If the command runs as root, switches to the user who owns the data directories. That user controls their
- * contents, so root must not read files in them, or open paths that those files name.
- */
+/** If the command runs as root, switches to the user who owns the data directories. That user can change the files in them, and the paths that those files name. So it would be unsafe to open any of them as root. */
 export async function becomeOwnerOfAll(
   directories: readonly string[],
   flags: Parameters<typeof becomeServiceUser>[1],
@@ -72,12 +69,13 @@ function requireReadable(directory: string, remedy = "Run the command as root, o
   }
 }
 
+/** Returns the S3 settings with which the member in this data directory accesses its witness. */
 export function witnessFilesOf(directory: string): S3Files | undefined {
   const installedMember = readableMember();
   if (installedMember?.dataDir === directory) return installedMember.witnessFiles;
   try {
     return readSources(directory).witnessFiles;
   } catch {
-    return undefined; // `knownTargets` reads the same file, and has already reported the error
+    return undefined; // The file that `readSources` reads is unreadable. `knownTargets` has already reported that.
   }
 }

@@ -28,7 +28,9 @@ export type BackupFlags = Partial<
   Pick<BackupChoice, "from" | "clusterOf" | "history" | "backup" | "encryptionKeyFile">
 >;
 
+/** What the search of a backup store found: a backup, or the reason why none could be read. */
 export interface FoundBackup extends SurveyResponse {
+  /** The backup, opened as a restore point. Absent if it couldn't be read. */
   readonly point?: OpenRestorePoint;
 }
 
@@ -39,29 +41,28 @@ export interface FoundBackup extends SurveyResponse {
 export async function findBackups(
   directories: readonly string[],
   flags: BackupFlags,
-  stack: AsyncDisposableStack,
+  cleanupStack: AsyncDisposableStack,
 ): Promise<FoundBackup[]> {
-  const { targets, gaps } = await knownTargets(directories);
+  const { targets, gaps: unreadableSources } = await knownTargets(directories);
   const { from } = flags;
   if (from !== undefined) {
-    const address = await resolveStoreAddress(from);
-    const matchingKnownTarget = targets.find(({ target }) => target === address);
+    const canonicalAddress = await resolveStoreAddress(from);
+    const matchingKnownTarget = targets.find(({ target }) => target === canonicalAddress);
     const [targetWithHighestRevision] = targets.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
-    const keyFile = (matchingKnownTarget ?? targetWithHighestRevision)?.encryptionKeyFile;
-    // The backups in the `--from` store are expected to reach the highest revision that is recorded for any
-    // known target.
+    const knownKeyFile = (matchingKnownTarget ?? targetWithHighestRevision)?.encryptionKeyFile;
+    // The `--from` store may be a copy of any known backup target. So its backups should reach the highest revision that is recorded for those targets.
     const expectedTarget = targetWithHighestRevision && {
       ...targetWithHighestRevision,
       s3Files: matchingKnownTarget?.s3Files,
     };
     const readBackups = (encryptionKeyFile?: string): Promise<FoundBackup[]> =>
-      findBackupsInTarget({ ...expectedTarget, target: from, encryptionKeyFile }, directories, flags, stack);
+      findBackupsInTarget({ ...expectedTarget, target: from, encryptionKeyFile }, directories, flags, cleanupStack);
     // The store may hold a copy of the known, encrypted backups, or other backups that are not encrypted. So
     // try the known encryption key first, and then no key.
-    const triesKnownKey =
-      flags.encryptionKeyFile === undefined && keyFile !== undefined && existsSync(keyFile);
-    const pendingBackups = triesKnownKey
-      ? readBackups(keyFile).catch((error: unknown) =>
+    const shouldTryKnownKey =
+      flags.encryptionKeyFile === undefined && knownKeyFile !== undefined && existsSync(knownKeyFile);
+    const pendingBackups = shouldTryKnownKey
+      ? readBackups(knownKeyFile).catch((error: unknown) =>
           needsHistoryChoice(error) ? Promise.reject(error as Error) : readBackups(),
         )
       : readBackups();
@@ -70,9 +71,9 @@ export async function findBackups(
       throw new CommandError(`Cannot read the backups: ${messageOf(error)}`);
     });
   }
-  const results: FoundBackup[] = gaps.map((gap) => ({ gap }));
+  const results: FoundBackup[] = unreadableSources.map((gap) => ({ gap }));
   for (const target of targets) {
-    const backups = await findBackupsInTarget(target, directories, flags, stack).catch((error: unknown) => {
+    const backups = await findBackupsInTarget(target, directories, flags, cleanupStack).catch((error: unknown) => {
       if (needsHistoryChoice(error)) throw error;
       return [describeUnreadableTarget(target, error)];
     });
@@ -94,8 +95,8 @@ function needsHistoryChoice(error: unknown): boolean {
 function describeUnreadableTarget({ target, revision }: KnownTarget, error: unknown): FoundBackup {
   const shownTarget = hideQuotedCredentials(target);
   const reason = `${shownTarget}: ${messageOf(error).replace(/\.$/, "")}`;
-  const isEmpty = error instanceof NoSuchBackupError && !(error instanceof NoReadableBackupError);
-  if (isEmpty && revision === undefined) return { gap: { name: BACKUP, why: reason } };
+  const hasNoBackups = error instanceof NoSuchBackupError && !(error instanceof NoReadableBackupError);
+  if (hasNoBackups && revision === undefined) return { gap: { name: BACKUP, why: reason } };
   const revisionText = revision === undefined ? "" : `, which reach revision ${revision} at least,`;
   const howToRead =
     `The backups in ${shownTarget}${revisionText} can't be read, and may have more. ` +
@@ -103,15 +104,12 @@ function describeUnreadableTarget({ target, revision }: KnownTarget, error: unkn
   return { gap: { name: BACKUP, why: reason, howToRead } };
 }
 
-/**
- * Returns the newest backup in a backup target. That backup may be from a clone of the cluster that uses the
- * same store. In that case, the newest backup of the cluster in the local data directories is returned too.
- */
+/** Returns the newest backup in a backup target. That backup may have been made by a clone of the cluster, which writes to the same target. In that case the result also has the newest backup of the local cluster, whose data are in `directories`. */
 async function findBackupsInTarget(
   target: KnownTarget,
   directories: readonly string[],
   flags: BackupFlags,
-  stack: AsyncDisposableStack,
+  cleanupStack: AsyncDisposableStack,
 ): Promise<FoundBackup[]> {
   const localCluster = directories.map(readClusterIdentity).find((cluster) => cluster !== undefined);
   const {
@@ -120,7 +118,7 @@ async function findBackupsInTarget(
     backup,
     encryptionKeyFile = target.encryptionKeyFile,
   } = flags;
-  const choice = {
+  const backupChoice = {
     from: target.target,
     s3Files: target.s3Files,
     remembered: toRememberedBackups(target),
@@ -130,19 +128,19 @@ async function findBackupsInTarget(
     ...(encryptionKeyFile && { encryptionKeyFile }),
   };
   const unreadableBackups: FoundBackup[] = [];
-  const newestBackup = await openBackup(BACKUP, choice, stack, localCluster).catch((error: unknown) => {
+  const newestBackup = await openBackup(BACKUP, backupChoice, cleanupStack, localCluster).catch((error: unknown) => {
     const plannerError = error instanceof CommandError ? error.cause : undefined;
-    const fallback =
+    const fallbackPlan =
       plannerError instanceof PointUnavailableError ? plannerError.alternatives.at(-1) : undefined;
-    if (fallback === undefined || backup !== undefined) throw error;
+    if (fallbackPlan === undefined || backup !== undefined) throw error;
     const { message: reason, doubt } = plannerError as PointUnavailableError;
     const howToRead =
       `${reason}. Give complete backups with --from, or their key with --encryption-key-file. ` +
-      `To take revision ${fallback.point.revision} of these, run \`${withPointFlags(fallback)}\`.`;
+      `To take revision ${fallbackPlan.point.revision} of these, run \`${withPointFlags(fallbackPlan)}\`.`;
     unreadableBackups.push({
       gap: { name: `newer-${BACKUP}`, why: reason, howToRead, highestRevision: doubt?.highestRevision },
     });
-    return openBackup(BACKUP, { ...choice, backup: fallback.point.id }, stack);
+    return openBackup(BACKUP, { ...backupChoice, backup: fallbackPlan.point.id }, cleanupStack);
   });
   const ownHistory = localCluster && historyOfCluster(newestBackup.point.histories, localCluster);
   if ((backup ?? history) !== undefined || ownHistory === newestBackup.point.history)
@@ -150,7 +148,7 @@ async function findBackupsInTarget(
   const ownBackup = [...chainLinksById(ownHistory?.ownBackups ?? []).values()].at(-1)?.backup;
   if (ownBackup === undefined) return [newestBackup, ...unreadableBackups];
   const name = `older-${BACKUP}`;
-  const olderBackup = await openBackup(name, { ...choice, backup: ownBackup.id }, stack).catch(
+  const olderBackup = await openBackup(name, { ...backupChoice, backup: ownBackup.id }, cleanupStack).catch(
     (error: unknown) => ({
       gap: { name, why: messageOf(error) },
     }),
@@ -171,37 +169,32 @@ function readClusterIdentity(
   return clusterId === undefined ? undefined : { clusterId, mark: lineage?.mark, name: identity?.cluster };
 }
 
-/**
- * Chooses which cluster's backups the recovery compares with the data on disk. Normally this is the newest
- * backup history. If several clusters wrote backups at the same time, it is the history of the cluster on
- * disk, or of the cluster that replaced that one.
- */
+/** Chooses the backup history (the backups of one cluster) that the recovery compares with the data on disk. Normally this is the newest history. If several clusters wrote backups at the same time, it is the history of the cluster whose data are on disk. If that cluster has been replaced, it is the history of its successor. */
 function chooseHistory(
   histories: readonly History<Manifest>[],
-  cluster: ClusterIdentity | undefined,
+  localCluster: ClusterIdentity | undefined,
 ): History<Manifest> | undefined {
   const newestHistory = histories.at(-1);
-  const ownHistory = cluster && historyOfCluster(histories, cluster);
-  if (cluster === undefined || newestHistory?.concurrentHistories.length === 0)
-    return cluster && newestHistory;
+  const ownHistory = localCluster && historyOfCluster(histories, localCluster);
+  if (localCluster === undefined || newestHistory?.concurrentHistories.length === 0)
+    return localCluster && newestHistory;
   return ownHistory?.isReplaced === true
     ? histories.findLast(({ predecessors }) => predecessors.has(ownHistory))
     : ownHistory;
 }
 
 async function openBackup(
-  name: string,
+  displayName: string,
   choice: BackupChoice,
-  stack: AsyncDisposableStack,
+  cleanupStack: AsyncDisposableStack,
   cluster?: ClusterIdentity,
 ): Promise<Required<Pick<FoundBackup, "copy" | "members" | "point">>> {
-  const restorePoint = stack.use(
+  const restorePoint = cleanupStack.use(
     await openRestorePoint(choice, (histories) => chooseHistory(histories, cluster)),
   );
   const manifest = restorePoint.point.chain.at(-1)!;
   const { revision, index, createdAt } = restorePoint.point;
-  // A backup that was merged from continuous-backup segments records only the Raft term at its end. For an
-  // earlier restore point, read the term from the data.
+  // The manifest has only the Raft term of the backup's last entry. A restore point may lie before that entry, if the backup was merged from segments of a continuous backup. The term must then be read from the data.
   const term =
     index === manifest.appliedIndex
       ? manifest.appliedTerm
@@ -213,7 +206,7 @@ async function openBackup(
     withDisplayName({ ...member, id: parseHexId(member.id), role: roleIn(membershipRow, member.id) }),
   );
   const copy = {
-    name,
+    name: displayName,
     where: `${listedIdOf(restorePoint.point)} in ${choice.from}`,
     lineage: manifest.lineage ?? { clusterId: manifest.clusterId, ancestors: [] },
     revision,

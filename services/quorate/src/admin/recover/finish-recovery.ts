@@ -12,17 +12,17 @@ import { recoverInPlace } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
 import { logLockHolder } from "./survey";
 
-const STOP_TIMEOUT_MS = 60_000;
+/** How long the command waits for a running member to stop or restart for the recovery. */
+const MEMBER_WAIT_TIMEOUT_MS = 60_000;
 /** How long a restarting member may take to open its Raft log again. */
 const RESTART_TIMEOUT_MS = 10_000;
-const POLL_MS = 200;
+const POLL_INTERVAL_MS = 200;
 
-/**
- * The result that a stored recovery intent (the on-disk record of a confirmed recovery) must produce. The
- * result has the new cluster's id and, for an in-place recovery, the time at which the operator confirmed it.
- */
+/** What a data directory must show once its recovery has succeeded. */
 export interface ExpectedOutcome {
+  /** The id of the new cluster. */
   readonly clusterId: bigint;
+  /** When the operator confirmed the recovery, if it uses the member's data in place. 0 if it restores another copy. */
   readonly intentTime: number;
 }
 
@@ -31,30 +31,29 @@ export function hasPendingRecovery({ directory, nodeDir }: DataDirectoryHandle):
 }
 
 /**
- * Carries out the recovery that is recorded in a data directory as a recovery intent. A running member also
- * sees that record, restarts, and does the recovery itself. This command leaves the work to the member, which
- * would exit if it found its log locked by the command. The command does the recovery only if the member
- * doesn't come back.
+ * Carries out a recovery that has been confirmed and recorded in a data directory.
+ *
+ * A running member notices that record, restarts, and does the recovery itself. This function leaves the work to the member, because the member would exit if this process had locked its Raft log. The function does the recovery only if the member doesn't come back.
  */
 export async function finishRecovery(
   dataDir: DataDirectoryHandle,
   expectedOutcome = readExpectedOutcome(dataDir),
-  wasRunning = logLockHolder(dataDir.directory) !== undefined,
+  wasMemberRunning = logLockHolder(dataDir.directory) !== undefined,
 ): Promise<void> {
   const { directory, nodeDir } = dataDir;
   let failureHint = "Its log says why";
-  let memberDownMs = wasRunning ? 0 : Infinity;
-  for (let waitedMs = 0; hasPendingRecovery(dataDir); await pause(POLL_MS)) {
-    memberDownMs = logLockHolder(directory) === undefined ? memberDownMs + POLL_MS : 0;
-    let outcome;
-    if (readRestoreIntent(directory)) outcome = await applyRestoreIntent(directory).catch(failRecovery);
-    else if (memberDownMs < RESTART_TIMEOUT_MS) outcome = "locked" as const;
-    else outcome = await recoverInPlace(dataDir).catch(failRecovery);
-    if (typeof outcome === "object" && outcome.obstacle !== undefined)
-      failureHint = `The reason: ${OBSTACLE_TEXTS[outcome.obstacle]}. Run the command again`;
-    if (outcome === "running" || outcome === "locked") waitedMs += POLL_MS;
-    if (waitedMs < STOP_TIMEOUT_MS) continue;
-    if (outcome === "running") removeRestoreIntent(directory);
+  let memberDownMs = wasMemberRunning ? 0 : Infinity;
+  for (let waitedMs = 0; hasPendingRecovery(dataDir); await pause(POLL_INTERVAL_MS)) {
+    memberDownMs = logLockHolder(directory) === undefined ? memberDownMs + POLL_INTERVAL_MS : 0;
+    let attemptOutcome;
+    if (readRestoreIntent(directory)) attemptOutcome = await applyRestoreIntent(directory).catch(failRecovery);
+    else if (memberDownMs < RESTART_TIMEOUT_MS) attemptOutcome = "locked" as const;
+    else attemptOutcome = await recoverInPlace(dataDir).catch(failRecovery);
+    if (typeof attemptOutcome === "object" && attemptOutcome.obstacle !== undefined)
+      failureHint = `The reason: ${OBSTACLE_TEXTS[attemptOutcome.obstacle]}. Run the command again`;
+    if (attemptOutcome === "running" || attemptOutcome === "locked") waitedMs += POLL_INTERVAL_MS;
+    if (waitedMs < MEMBER_WAIT_TIMEOUT_MS) continue;
+    if (attemptOutcome === "running") removeRestoreIntent(directory);
     else removeInPlaceIntent(nodeDir);
     throw new CommandError(
       `The member in ${directory} doesn't answer. Nothing was changed. Stop it, and run the command again.`,
@@ -70,13 +69,13 @@ export async function finishRecovery(
     );
   // Wait until the recovered member runs again. The operator starts the former members next, and they join
   // the new cluster only if it is running by then.
-  const willRestart = wasRunning && memberDownMs < RESTART_TIMEOUT_MS;
+  const willRestart = wasMemberRunning && memberDownMs < RESTART_TIMEOUT_MS;
   for (
     let waitedMs = 0;
-    willRestart && logLockHolder(directory) === undefined && waitedMs < STOP_TIMEOUT_MS;
-    waitedMs += POLL_MS
+    willRestart && logLockHolder(directory) === undefined && waitedMs < MEMBER_WAIT_TIMEOUT_MS;
+    waitedMs += POLL_INTERVAL_MS
   )
-    await pause(POLL_MS);
+    await pause(POLL_INTERVAL_MS);
 }
 
 function readExpectedOutcome({ directory, nodeDir }: DataDirectoryHandle): ExpectedOutcome {

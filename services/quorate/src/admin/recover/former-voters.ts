@@ -3,13 +3,12 @@ import { readExpectedVoters, writeExpectedVoters } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
 
 /** Records the number of voters that the recovered cluster should get back. */
-export function recordFormerVoters(dataDir: DataDirectoryHandle, clusterId: bigint, voters: number): void {
-  // The cluster from an earlier recovery may still be missing voters. Keep the record valid for that
-  // cluster's id too, so that the missing voters are still reported if this recovery fails.
+export function recordFormerVoters(dataDir: DataDirectoryHandle, clusterId: bigint, voterCount: number): void {
+  // An earlier recovery may have created a cluster that still waits for voters. Store the count under that cluster's id too. Then its missing voters are still reported if this recovery fails.
   const earlierVoterCount = expectedVoterCount(dataDir);
   const clusterIds =
     earlierVoterCount === undefined ? [clusterId] : [clusterId, readAnchor(dataDir.nodeDir)!.clusterId];
-  writeExpectedVoters(dataDir.directory, clusterIds, Math.max(voters, earlierVoterCount ?? 0));
+  writeExpectedVoters(dataDir.directory, clusterIds, Math.max(voterCount, earlierVoterCount ?? 0));
 }
 
 /**
@@ -20,7 +19,7 @@ export function recordFormerVoters(dataDir: DataDirectoryHandle, clusterId: bigi
  */
 export function setExpectedVoters(
   dataDirs: readonly DataDirectoryHandle[],
-  voters: number,
+  voterCount: number,
   isDryRun: boolean,
 ): string {
   const dataDir = dataDirs.find((candidate) => expectedVoterCount(candidate) !== undefined);
@@ -28,9 +27,9 @@ export function setExpectedVoters(
     throw new CommandError(
       "No member here waits for voters, so nothing was changed. Give --voters after a recovery, at the member that `quorate doctor` names.",
     );
-  const changeText = `${voters} ${voters === 1 ? "voter" : "voters"}, in place of ${expectedVoterCount(dataDir)}`;
+  const changeText = `${voterCount} ${voterCount === 1 ? "voter" : "voters"}, in place of ${expectedVoterCount(dataDir)}`;
   if (isDryRun) return `Without --dry-run, the cluster would count as whole with ${changeText}.`;
-  writeExpectedVoters(dataDir.directory, [readAnchor(dataDir.nodeDir)!.clusterId], voters);
+  writeExpectedVoters(dataDir.directory, [readAnchor(dataDir.nodeDir)!.clusterId], voterCount);
   return `The cluster now counts as whole with ${changeText}.`;
 }
 

@@ -18,18 +18,18 @@ export type KnownTarget = BackupAccess & Partial<Pick<KnownBackups, "agent" | "c
 export async function knownTargets(
   directories: readonly string[],
 ): Promise<{ readonly targets: readonly KnownTarget[]; readonly gaps: readonly SurveyGap[] }> {
-  const gaps: SurveyGap[] = [];
+  const unreadableSources: SurveyGap[] = [];
   const recordedTargets = directories.flatMap((directory) => {
     try {
       return readSources(directory).backups;
     } catch (error) {
       const reason = `the note of where they are can't be read in ${directory}: ${messageOf(error)}`;
-      gaps.push({ name: BACKUP, why: reason, howToRead: "Say with --from where the backups are." });
+      unreadableSources.push({ name: BACKUP, why: reason, howToRead: "Say with --from where the backups are." });
       return [];
     }
   });
-  const member = readableMember();
-  const installedBackupSettings = member && directories.includes(member.dataDir) ? member.backups : undefined;
+  const installedMember = readableMember();
+  const installedBackupSettings = installedMember && directories.includes(installedMember.dataDir) ? installedMember.backups : undefined;
   const installedTarget = installedBackupSettings && {
     ...installedBackupSettings,
     target: await resolveStoreAddress(installedBackupSettings.target, installedBackupSettings.s3Files),
@@ -46,16 +46,16 @@ export async function knownTargets(
     ...(targetFromAgent ? [targetFromAgent] : []),
     ...(isInstalledTargetInUse && !targetFromAgent ? [installedTarget] : []),
   ];
-  const targets = [...Map.groupBy(allTargets, ({ target }) => target).values()].map((duplicates) => {
-    const [targetWithHighestRevision] = duplicates.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
-    const keyFiles = duplicates.flatMap(({ encryptionKeyFile }) => encryptionKeyFile ?? []);
+  const targets = [...Map.groupBy(allTargets, ({ target }) => target).values()].map((entriesOfSameTarget) => {
+    const [targetWithHighestRevision] = entriesOfSameTarget.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
+    const keyFiles = entriesOfSameTarget.flatMap(({ encryptionKeyFile }) => encryptionKeyFile ?? []);
     return {
       ...targetWithHighestRevision!,
       encryptionKeyFile: keyFiles.find((path) => existsSync(path)) ?? keyFiles[0],
-      s3Files: duplicates.find(({ s3Files }) => s3Files !== undefined)?.s3Files,
+      s3Files: entriesOfSameTarget.find(({ s3Files }) => s3Files !== undefined)?.s3Files,
     };
   });
-  return { targets, gaps };
+  return { targets, gaps: unreadableSources };
 }
 
 async function fetchAgentTarget(

@@ -34,16 +34,16 @@ function newClusterLines(plan: NewClusterPlan): string[] {
     clone,
   } = plan;
   const hasStandbys = survey.members.some(isStandby);
-  const deletesWitness = witnessFinding !== undefined && clone === undefined;
+  const deletesWitnessObject = witnessFinding !== undefined && clone === undefined;
   return [
     clone?.isOriginalAlive === true &&
       "Warning: a voter has just written to the witness. So the cluster of these data lives.",
     `The ${chosenCopy.backupCreatedAt === undefined ? "copy of " : ""}${chosenCopy.name} becomes the cluster, with ${member.name} in ${directory.path} as its only ${isInPlace && hasStandbys ? "voter" : "member"}.`,
     `It goes on at revision ${plan.revision}. ${RECOVERY_EFFECTS_TEXT}`,
     `The other members ${isInPlace ? "join it, and quarantine their data if it lacks any of their writes" : "quarantine their data and join it"}. ` +
-      `Nothing is deleted${deletesWitness ? " but the object of the witness" : ""}.`,
+      `Nothing is deleted${deletesWitnessObject ? " but the object of the witness" : ""}.`,
     otherSide !== undefined &&
-      otherSideLossText(otherSide, revisionsOfOtherSide(otherSide, chosenCopy.lineage, survey.copies)),
+      otherSideLossText(otherSide, describeOtherSideRevisions(otherSide, chosenCopy.lineage, survey.copies)),
     ...lossLines(plan.losses),
     hasStandbys &&
       !isInPlace &&
@@ -60,7 +60,7 @@ function keepSideLines({ directory, lineage, otherSide }: KeepPlan): string[] {
     lineage.ancestors.find(({ clusterId }) => clusterId === otherSide.clusterId) ?? {};
   return [
     `This side stays the cluster, with its revisions and leases. The member in ${directory.path} starts again.`,
-    otherSideLossText(otherSide, revisionsOfOtherSide(otherSide, lineage)),
+    otherSideLossText(otherSide, describeOtherSideRevisions(otherSide, lineage)),
     replacedAt !== undefined &&
       `Those until ${timeText(replacedAt)} were given up already, if there were any.`,
     forkPoint === undefined &&
@@ -75,12 +75,8 @@ function otherSideLossText({ clusterId }: Ancestor, revisionsText: string): stri
   );
 }
 
-/**
- * Describes the revisions that only the other side of a split brain has. If the other side is the older
- * cluster, these are the revisions after the two sides diverged. Otherwise they are all revisions since the
- * recovery that created the other side.
- */
-function revisionsOfOtherSide(
+/** Returns a phrase that says which revisions only the other side of a split brain has, such as "after revision 42". If the other side is the older cluster, these are the revisions after the two sides diverged. Otherwise they are all revisions since the recovery that created the other side. */
+function describeOtherSideRevisions(
   otherSide: Ancestor,
   ownLineage: Lineage,
   copies: readonly SurveyedCopy[] = [],

@@ -29,9 +29,11 @@ import { awaitNextNote, readWitness, WITNESS_WATCH_MS } from "./witness-reading"
 interface RecoverFlags extends Omit<ConnectionFlags, "dataDir">, BackupFlags {
   readonly dataDir?: readonly string[];
   readonly name?: string;
+  /** The name of the copy to recover from: a member's name, or that of the backup. */
   readonly use?: string;
   readonly bumpRevision?: string;
   readonly voters?: string;
+  /** Ends a split brain by keeping this machine's side. */
   readonly keep?: boolean;
   readonly yes?: boolean;
   readonly dryRun?: boolean;
@@ -115,8 +117,8 @@ async function recover(flags: RecoverFlags): Promise<void> {
         flags.dryRun === true,
       ),
     );
-  await using stack = new AsyncDisposableStack();
-  await new RecoveryRunner(directories, flags, stack).run();
+  await using cleanupStack = new AsyncDisposableStack();
+  await new RecoveryRunner(directories, flags, cleanupStack).run();
 }
 
 /**
@@ -124,7 +126,8 @@ async function recover(flags: RecoverFlags): Promise<void> {
  * the plan, asks for confirmation, and carries out the recovery.
  */
 class RecoveryRunner {
-  readonly #alreadyPrinted = new Set<object>();
+  readonly #printedSurveysAndPlans = new Set<object>();
+  /** The backups that were found. They are searched only once. */
   #backups: FoundBackup[] | undefined;
   #hasLoadedWitnessCredentials = false;
 
@@ -169,9 +172,9 @@ class RecoveryRunner {
   }
 
   #printSurveyAndPlan({ survey, plan }: RecoveryStep): void {
-    if (survey !== undefined && !this.#alreadyPrinted.has(survey)) printLines(...surveyLines(survey));
-    if (plan !== undefined && !this.#alreadyPrinted.has(plan)) printLines(...planLines(plan));
-    for (const printed of [survey, plan]) if (printed !== undefined) this.#alreadyPrinted.add(printed);
+    if (survey !== undefined && !this.#printedSurveysAndPlans.has(survey)) printLines(...surveyLines(survey));
+    if (plan !== undefined && !this.#printedSurveysAndPlans.has(plan)) printLines(...planLines(plan));
+    for (const surveyOrPlan of [survey, plan]) if (surveyOrPlan !== undefined) this.#printedSurveysAndPlans.add(surveyOrPlan);
   }
 
   async #gatherResponses(query: RecoveryQuery): Promise<RecoveryResponses> {

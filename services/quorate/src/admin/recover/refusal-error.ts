@@ -3,7 +3,7 @@ import { signOfLifeText, type RecoveryRefusal, type SignOfLife } from "@quorate/
 import { CommandError, usageError } from "../../terminal/command-error";
 import { shellQuote } from "../../terminal/command-name";
 
-const OTHER_SIDE_HINT = "To keep the other side, run --keep on one of its machines.";
+const KEEP_OTHER_SIDE_HINT = "To keep the other side, run --keep on one of its machines.";
 const RUN_AGAIN_TEXT = "Nothing was changed. Run the command again.";
 
 /**
@@ -22,7 +22,7 @@ function refusalText(refusal: RecoveryRefusal, hasKeepFlag: boolean): string {
     case "split-brain":
       return "This cluster is one side of a split brain, so nothing was changed. Add --keep to keep this side, or run that command at the other side.";
     case "use-on-serving-side":
-      return `This side serves, so --use can't choose a copy. ${OTHER_SIDE_HINT}`;
+      return `This side serves, so --use can't choose a copy. ${KEEP_OTHER_SIDE_HINT}`;
     case "keep-needs-intact-data":
       return "--keep needs the whole data of a member of this side. Run it on the machine of another member.";
     case "different-clusters":
@@ -38,7 +38,7 @@ function refusalText(refusal: RecoveryRefusal, hasKeepFlag: boolean): string {
         "A data directory of etcd needs --force-new-cluster: see docs/tasks/recovery.md."
       );
     case "no-such-copy":
-      return `There is no copy of "${refusal.name}"${hasKeepFlag ? ` at this side. ${OTHER_SIDE_HINT}` : "."}`;
+      return `There is no copy of "${refusal.name}"${hasKeepFlag ? ` at this side. ${KEEP_OTHER_SIDE_HINT}` : "."}`;
     case "copy-elsewhere":
       return `The copy of ${refusal.member} is not here. Run this command on its machine, or add its --data-dir. --use NAME takes another copy.`;
     case "no-newest-cluster":
@@ -52,9 +52,9 @@ function refusalText(refusal: RecoveryRefusal, hasKeepFlag: boolean): string {
         `--key (for raft-nodes: --nats-url and --broker-credentials). To go on without it, give --use ${shellQuote(refusal.chosen)}.`
       );
     case "unreadable-copies":
-      return explicitChoiceText(refusal.instructionsToRead.join(" "), refusal.chosen);
+      return useFlagRequiredText(refusal.instructionsToRead.join(" "), refusal.chosen);
     case "unreadable-witness":
-      return explicitChoiceText(
+      return useFlagRequiredText(
         "The witness can't be read, so another voter may have more, or still serve. Repair the access to it, or stop the other voters.",
         refusal.chosen,
       );
@@ -93,10 +93,7 @@ function clusterStillAliveText(signOfLife: SignOfLife, hasKeepFlag: boolean): st
   );
 }
 
-/**
- * Returns the error text for the case that a replica, a backup or the witness can't be read. The unreadable
- * source may have newer data than the chosen copy, so the operator must confirm the choice with `--use`.
- */
-function explicitChoiceText(remedy: string, chosenCopyName: string): string {
+/** Returns the error text for a recovery that couldn't read a replica, a backup or the witness. The unreadable source may have newer data than the copy that the recovery would use. So the operator must name that copy explicitly with `--use`. */
+function useFlagRequiredText(remedy: string, chosenCopyName: string): string {
   return `Nothing was changed. ${remedy} To go on with what was found, give --use ${shellQuote(chosenCopyName)}.`;
 }

@@ -25,20 +25,17 @@ import {
 export async function readStoppedCopy(
   nodeDir: string,
   directory: string,
-  record: MemberRecord,
+  memberRecord: MemberRecord,
 ): Promise<StoppedMemberSurvey> {
   await using copy = await openMemberCopy(nodeDir, join(directory, "recovery.look"));
-  return surveyFromCopy(copy, record, {
+  return surveyFromCopy(copy, memberRecord, {
     where: nodeDir,
     directory,
     writtenAt: readLastWriteTime(nodeDir, copy),
   });
 }
 
-/**
- * Reads the quarantined data in a data directory. Quarantined data may be the only copy left, if the data
- * that replaced them were lost soon afterwards.
- */
+/** Reads the quarantined data in a data directory, which are earlier data that the member has set aside. They may be the only copy left, if the data that replaced them were lost soon afterwards. */
 export async function readQuarantined(dataDir: string): Promise<SurveyResponse[]> {
   const nodeDirs = [
     dataDirectoryHandle(dataDir).nodeDir,
@@ -50,16 +47,16 @@ export async function readQuarantined(dataDir: string): Promise<SurveyResponse[]
     const relativePath = relative(dataDir, directory).replace(/\/member$/, "");
     try {
       if (!hasActiveLog(directory)) continue;
-      const { copy, cluster, memberId, ...details } = await readStoppedCopy(
+      const { copy, cluster, memberId, ...otherResponseFields } = await readStoppedCopy(
         directory,
         dataDir,
         readRecord(directory),
       );
-      const name = `${copy.name}/${relativePath}`;
-      const quarantined = { directory, name: copy.name, cluster, memberId };
+      const displayName = `${copy.name}/${relativePath}`;
+      const quarantineDetails = { directory, name: copy.name, cluster, memberId };
       results.push({
-        ...details,
-        copy: { ...copy, name, where: `quarantined in ${directory}`, quarantined },
+        ...otherResponseFields,
+        copy: { ...copy, name: displayName, where: `quarantined in ${directory}`, quarantined: quarantineDetails },
       });
     } catch (error) {
       results.push({

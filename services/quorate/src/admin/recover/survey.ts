@@ -30,57 +30,53 @@ import { runningCopy } from "../running-copy";
 import { readQuarantined, readStoppedCopy } from "./stopped-copies";
 
 const REQUEST_TIMEOUT_MS = 2000;
-/**
- * How long a running member may take to report the status of all members. The member notices the request only
- * when it polls between other checks, and then waits for the members that are down.
- */
-const SURVEY_TIMEOUT_MS = 8000;
+/** How long a running member may take to collect the status of all members for `quorate recover`. The request is left in the member's data directory, which the member polls only between other checks. The member then waits for the members that are down. */
+const MEMBER_SURVEY_TIMEOUT_MS = 8000;
 
 /**
  * Finds all copies of the cluster's data, and changes nothing. First reads the local data directories. Then
  * queries the members that are reachable through the local members' brokers. Finally queries all remaining
  * members at their own addresses.
  *
- * @param ignoresOthers See {@link buildSurvey}.
+ * @param ignoresOtherClusters If true, running members of another cluster don't count as evidence that this cluster still runs.
  */
 export async function survey(
   directories: readonly string[],
   backups: readonly SurveyResponse[],
   flags: ConnectionFlags,
-  ignoresOthers: boolean,
+  ignoresOtherClusters: boolean,
 ): Promise<Survey> {
-  const activeCopies: SurveyResponse[] = [];
+  const inUseResponses: SurveyResponse[] = [];
   const emptyDirectories: SurveyGap[] = [];
   for (const directory of directories) {
     const results = await surveyDirectory(directory, flags);
-    pushAll(activeCopies, results);
+    pushAll(inUseResponses, results);
     if (results.length === 0)
       emptyDirectories.push({
         name: directory,
         why: existsSync(directory) ? "no member has data in use there" : "it doesn't exist",
       });
   }
-  const quarantinedCopies: SurveyResponse[] = [];
-  for (const directory of directories) pushAll(quarantinedCopies, await readQuarantined(directory));
-  const localCopy = activeCopies.find(({ members }) => members?.length)?.copy;
-  // If the cluster uses external brokers, no member listens at a peer URL, so there is no address to query.
-  // Those brokers have been queried already.
-  const usesSharedBrokers =
+  const quarantinedResponses: SurveyResponse[] = [];
+  for (const directory of directories) pushAll(quarantinedResponses, await readQuarantined(directory));
+  const localCopy = inUseResponses.find(({ members }) => members?.length)?.copy;
+  // If the cluster uses external brokers, its members don't listen at peer URLs, so they can't be queried directly. `surveyDirectory` has already queried them through those brokers.
+  const usesExternalBrokers =
     localCopy?.directory !== undefined && memberLogin(localCopy.directory) === undefined;
   const queryMember = async (member: KnownMember): Promise<SurveyResponse> =>
-    usesSharedBrokers
+    usesExternalBrokers
       ? { gap: { name: member.name, memberId: member.id, why: "it doesn't answer at the brokers" } }
       : ((await queryRetiredCopy(member, directories)) ?? (await queryAtAddresses(member, flags)));
-  const responses = { inUse: activeCopies, backups, quarantined: quarantinedCopies };
-  pushAll(activeCopies, await Promise.all(membersToQuery(responses).map(queryMember)));
-  const combinedSurvey = buildSurvey(responses, ignoresOthers);
+  const responses = { inUse: inUseResponses, backups, quarantined: quarantinedResponses };
+  pushAll(inUseResponses, await Promise.all(membersToQuery(responses).map(queryMember)));
+  const combinedSurvey = buildSurvey(responses, ignoresOtherClusters);
   return { ...combinedSurvey, gaps: [...combinedSurvey.gaps, ...emptyDirectories] };
 }
 
 export function surveyLines({ copies, gaps }: Survey): string[] {
   const nameColumnWidth = maxOf([0, ...[...copies, ...gaps].map(({ name }) => name.length)]);
   const formatLine = (name: string, text: string): string => `  ${name.padEnd(nameColumnWidth)}  ${text}`;
-  const positionText = ({
+  const revisionAndLogText = ({
     revision,
     last: { term, index },
     backupCreatedAt,
@@ -93,7 +89,7 @@ export function surveyLines({ copies, gaps }: Survey): string[] {
   return [
     ...(copies.length > 0 ? ["Copies, the most up-to-date first:"] : []),
     ...mostUpToDateFirst(copies).map((copy) =>
-      formatLine(copy.name, `${positionText(copy)} (${copy.where})`),
+      formatLine(copy.name, `${revisionAndLogText(copy)} (${copy.where})`),
     ),
     ...(gaps.length > 0 ? ["Could not be asked:"] : []),
     ...gaps.map(({ name, why }) => formatLine(name, why)),
@@ -104,24 +100,23 @@ async function surveyDirectory(directory: string, flags: ConnectionFlags): Promi
   const dataDir = dataDirectoryHandle(directory);
   const { nodeDir } = dataDir;
   if (!hasActiveLog(nodeDir)) return [];
-  const record = dataDir.read();
-  const memberId = (dataDir.isSeparateNode ? readAnchor(nodeDir) : record.identity)?.memberId;
+  const memberRecord = dataDir.read();
+  const memberId = (dataDir.isSeparateNode ? readAnchor(nodeDir) : memberRecord.identity)?.memberId;
   if (memberId === undefined) return [];
-  const name = record.identity?.name ?? hexId(memberId);
+  const name = memberRecord.identity?.name ?? hexId(memberId);
   // A member's data directory contains broker credentials. With those, the directory's owner can query the
   // members without an etcd user or a client certificate.
-  const login = memberLogin(directory, "admin", "inner");
+  const brokerLogin = memberLogin(directory, "admin", "inner");
   const lockHolderPid = logLockHolder(directory);
-  const [statusViaBroker] = (login && (await requestNodeStatuses(login, [memberId]).catch(() => []))) ?? [];
+  const [statusViaBroker] = (brokerLogin && (await requestNodeStatuses(brokerLogin, [memberId]).catch(() => []))) ?? [];
   if (statusViaBroker !== undefined || lockHolderPid !== undefined) {
-    const memberSurvey = await requestSurvey(nodeDir, SURVEY_TIMEOUT_MS).catch(() => undefined);
-    // A member that is too busy or has a full disk may not answer the request in its data directory. Then
-    // query all members through that member's broker instead.
+    const memberSurvey = await requestSurvey(nodeDir, MEMBER_SURVEY_TIMEOUT_MS).catch(() => undefined);
+    // `requestSurvey` reaches the member through its data directory. A member that is too busy or has a full disk may not answer. In that case, query all members through that member's broker.
     const statusesViaBroker =
       memberSurvey || !statusViaBroker
         ? []
         : await requestNodeStatuses(
-            login!,
+            brokerLogin!,
             statusViaBroker.members.map(({ id }) => id),
           );
     const statuses = memberSurvey?.statuses ?? statusesViaBroker;
@@ -138,47 +133,43 @@ async function surveyDirectory(directory: string, flags: ConnectionFlags): Promi
           },
         },
       ];
-    const { copy, ...response } = surveyFromStatus(ownStatus, record, directory);
+    const { copy, ...response } = surveyFromStatus(ownStatus, memberRecord, directory);
     return [
       { ...response, copy: { ...copy, writtenAt: memberSurvey?.writtenAt } },
-      ...peerStatuses.map((status) => surveyFromStatus(status, record, undefined)),
+      ...peerStatuses.map((status) => surveyFromStatus(status, memberRecord, undefined)),
     ];
   }
   try {
-    const { copy, ...details } = await readStoppedCopy(nodeDir, directory, record);
+    const { copy, ...otherResponseFields } = await readStoppedCopy(nodeDir, directory, memberRecord);
     const stoppedCopy = {
-      ...details,
+      ...otherResponseFields,
       copy: {
         ...copy,
-        name: record.identity?.name ?? copy.name,
+        name: memberRecord.identity?.name ?? copy.name,
         memberId,
         where: `stopped, in ${directory}`,
       },
     };
     return [
       stoppedCopy,
-      ...(memberLogin(directory) === undefined ? await querySharedBrokers(stoppedCopy, record, flags) : []),
+      ...(memberLogin(directory) === undefined ? await queryExternalBrokers(stoppedCopy, memberRecord, flags) : []),
     ];
   } catch (error) {
-    const howToRead = `The data in ${directory} may have more. Run the command as root, with the member's build and with room on that disk.`;
+    const howToReadAdvice = `The data in ${directory} may have more. Run the command as root, with the member's build and with room on that disk.`;
     return [
       {
         gap: {
           name,
           memberId,
           why: `${directory} can't be used: ${messageOf(error)}`,
-          ...(mayBeIntact(error) && { howToRead }),
+          ...(mayBeIntact(error) && { howToRead: howToReadAdvice }),
         },
       },
     ];
   }
 }
 
-/**
- * Returns true if data that couldn't be read may still be intact. Corrupt data are useless, but data behind
- * an OS error or in an unsupported format may be fine. RocksDB reports OS errors only as text, so the message
- * is matched.
- */
+/** Returns true if the error from reading a member's data suggests that the data are still intact. That holds for an OS error and for an unsupported storage format, but not for corruption. RocksDB reports OS errors only as text, so they are recognized by their message. */
 function mayBeIntact(error: unknown): boolean {
   return (
     error instanceof StorageFormatError ||
@@ -189,9 +180,10 @@ function mayBeIntact(error: unknown): boolean {
   );
 }
 
-async function querySharedBrokers(
+/** Asks the other members for their status through the cluster's external brokers. */
+async function queryExternalBrokers(
   { copy, cluster, members = [] }: SurveyResponse & { readonly copy: SurveyedCopy; readonly cluster: string },
-  record: MemberRecord,
+  memberRecord: MemberRecord,
   flags: ConnectionFlags,
 ): Promise<SurveyResponse[]> {
   const otherMemberIds = members.flatMap(({ id }) => (id === copy.memberId ? [] : id));
@@ -200,7 +192,7 @@ async function querySharedBrokers(
     const statuses = await requestNodeStatuses({ ...flags, cluster }, otherMemberIds);
     // A member that has joined a newer cluster (one that a recovery created) still responds under its old
     // member id.
-    return statuses.map((status) => surveyFromStatus(status, record, undefined));
+    return statuses.map((status) => surveyFromStatus(status, memberRecord, undefined));
   } catch (error) {
     return [
       {
@@ -212,12 +204,12 @@ async function querySharedBrokers(
 
 async function requestNodeStatuses(
   login: ConnectionFlags,
-  members: readonly bigint[],
+  memberIds: readonly bigint[],
 ): Promise<NodeStatus[]> {
   await using broker = await BrokerConnection.open(login);
-  const requestStatus = (member: bigint): Promise<Uint8Array | undefined> =>
-    requestOnce(broker.transport, broker.subjects.node(member, "status"), EMPTY_BYTES, REQUEST_TIMEOUT_MS);
-  const responses = await broker.denied.guard(Promise.all(members.map(requestStatus)));
+  const requestStatus = (memberId: bigint): Promise<Uint8Array | undefined> =>
+    requestOnce(broker.transport, broker.subjects.node(memberId, "status"), EMPTY_BYTES, REQUEST_TIMEOUT_MS);
+  const responses = await broker.denied.guard(Promise.all(memberIds.map(requestStatus)));
   return responses.flatMap((response) => (response === undefined ? [] : decodeNodeStatus(response)));
 }
 
@@ -229,8 +221,7 @@ async function queryRetiredCopy(
   { id, name }: KnownMember,
   directories: readonly string[],
 ): Promise<SurveyResponse | undefined> {
-  // Log in with the backup role. It is the only command-line role that may publish to a member's extension
-  // subjects.
+  // Log in as the broker's backup user. Of the users that the command line can use, only this one may publish to a member's extension subjects, such as `RETIRED_COPY`.
   for (const login of directories.flatMap((directory) => memberLogin(directory, "backup", "inner") ?? [])) {
     await using broker = await BrokerConnection.open(login, "backup").catch(() => undefined);
     if (broker === undefined) continue;
@@ -264,17 +255,16 @@ async function queryAtAddresses(
 ): Promise<SurveyResponse> {
   if (!(await isAnyListening(peerUrls)))
     return { gap: { name, memberId: id, why: `nothing answers at ${peerUrls.join()}` } };
-  // A stopped member's data lack the client addresses of members that first started later. Those members may
-  // well form a live cluster, so report this member as possibly running.
+  // The member's client URLs are unknown. This happens if the member list comes from a stopped member's data, and this member first started later. Such members may form a live cluster, so report this member as possibly running.
   if (clientUrls.length === 0)
     return {
       gap: { name, memberId: id, why: "it runs, but its client address is not known here", mayRun: true },
     };
   // Skip the loopback addresses of a remote member: they would lead to this machine instead.
   const isLoopback = (url: string): boolean => /\/\/(?:localhost|127\.|0\.0\.0\.0|\[::1?\])|^unix/.test(url);
-  const urls = clientUrls.filter((url) => !isLoopback(url) || peerUrls.some(isLoopback));
+  const reachableClientUrls = clientUrls.filter((url) => !isLoopback(url) || peerUrls.some(isLoopback));
   // A member serves clients only once it has data.
-  if (urls.length > 0 && !(await isAnyListening(urls)))
+  if (reachableClientUrls.length > 0 && !(await isAnyListening(reachableClientUrls)))
     return {
       gap: {
         name,
@@ -283,8 +273,8 @@ async function queryAtAddresses(
       },
     };
   try {
-    if (urls.length === 0) throw new Error("it has no client address for other machines");
-    const endpoints = urls.join();
+    if (reachableClientUrls.length === 0) throw new Error("it has no client address for other machines");
+    const endpoints = reachableClientUrls.join();
     const [status, overview] = await withClient({ ...flags, endpoints, healthIsEnough: true }, (client) =>
       Promise.all([client.status(), client.inspection.overview().catch(() => undefined)]),
     );
@@ -307,8 +297,8 @@ async function queryAtAddresses(
 async function isAnyListening(urls: readonly string[]): Promise<boolean> {
   const isListening = (url: string): Promise<boolean> =>
     new Promise<boolean>((resolve) => {
-      const path = socketPathOf(url);
-      const socket = connect(path === undefined ? parseListenUrl(url) : { path }, () => {
+      const socketPath = socketPathOf(url);
+      const socket = connect(socketPath === undefined ? parseListenUrl(url) : { path: socketPath }, () => {
         resolve(true);
         socket.destroy();
       });

@@ -5,6 +5,7 @@ import { timeText } from "../../terminal/time-text";
 
 type ChosenCopy = Pick<SurveyedCopy, "name" | "revision">;
 
+/** Returns the lines of a recovery plan that say what the witness shows about lost writes. */
 export function witnessLines(finding: WitnessFinding | undefined, chosenCopy: ChosenCopy): string[] {
   if (finding === undefined) return [];
   return [
@@ -15,7 +16,7 @@ export function witnessLines(finding: WitnessFinding | undefined, chosenCopy: Ch
 
 export function findingText(finding: WitnessFinding, { name, revision }: ChosenCopy): string {
   const laterWritesText = `every write after revision ${revision}`;
-  const halfVoterNames = "half" in finding ? finding.half.join(" and ") : "";
+  const votersOfHalfText = "half" in finding ? finding.half.join(" and ") : "";
   const sinceText =
     "claimedAt" in finding && finding.claimedAt !== undefined ? ` since ${timeText(finding.claimedAt)}` : "";
   const caveat =
@@ -34,11 +35,11 @@ export function findingText(finding: WitnessFinding, { name, revision }: ChosenC
     case "open":
       return `The witness is open: no half has claimed it.${caveat} Half of the voters take over without a recovery, if they run with whole data and reach it.`;
     case "stopped-without-writes":
-      return `No acknowledged write is missing: ${halfVoterNames} stopped in order at ${timeText(finding.stoppedAt)}, and ${name} has every write until then. That holds unless ${halfVoterNames} ran again and couldn't write to the witness.`;
+      return `No acknowledged write is missing: ${votersOfHalfText} stopped in order at ${timeText(finding.stoppedAt)}, and ${name} has every write until then. That holds unless ${votersOfHalfText} ran again and couldn't write to the witness.`;
     case "claimed-by-own-half":
-      return `The witness says that ${halfVoterNames} served alone${sinceText}. So the data of ${name} have those writes, unless its disk has gone back in time.${caveat}`;
+      return `The witness says that ${votersOfHalfText} served alone${sinceText}. So the data of ${name} have those writes, unless its disk has gone back in time.${caveat}`;
     case "claimed-by-other-half":
-      return `LOST: ${laterWritesText}. The witness says that ${halfVoterNames} served alone${sinceText}, and only that half has those writes. Bring it back instead, if you can.`;
+      return `LOST: ${laterWritesText}. The witness says that ${votersOfHalfText} served alone${sinceText}, and only that half has those writes. Bring it back instead, if you can.`;
   }
 }
 
@@ -50,9 +51,9 @@ export function findingText(finding: WitnessFinding, { name, revision }: ChosenC
  */
 export async function deleteWitnessObjects(
   { witnessObjects = [] }: Survey,
-  mayBeCloned: boolean,
+  mayBeCloneOfLiveCluster: boolean,
 ): Promise<string[]> {
-  if (mayBeCloned)
+  if (mayBeCloneOfLiveCluster)
     return witnessObjects.map(
       (objectAddress) =>
         `Warning: ${objectAddress} is kept, because the original of these data may still need it. If there is no such cluster, delete it.`,

@@ -15,12 +15,9 @@ export interface WitnessDependencies {
 }
 
 const DEFAULT_DEPENDENCIES: WitnessDependencies = { clock: systemClock, open: openWitnessStore };
-/**
- * How long the witness store is watched for signs of a live leader. A leader that can't reach a voter writes
- * a progress note (its last committed entry) to that store within this time, even if the store is slow.
- */
+/** How long `quorate recover` watches the witness store for signs of a live leader. A leader that can't reach a voter writes a progress note to that store at intervals. This time covers one interval, with a margin for a slow store. */
 export const WITNESS_WATCH_MS = 1.5 * NOTE_INTERVAL_MS;
-const POLL_MS = 1000;
+const POLL_INTERVAL_MS = 1000;
 
 /**
  * Reads the cluster's objects and the voters' progress notes from the witness store. Retries once if a read
@@ -41,9 +38,9 @@ async function readWitnessOnce(
   using stores = new WitnessStores(dependencies);
   const voterIds = members.filter(hasVote).map(({ id }) => id);
   const readings = await Promise.all(
-    witnessObjects.map((object) =>
+    witnessObjects.map((objectAddress) =>
       stores
-        .useObject(object, (store, name, signal) =>
+        .useObject(objectAddress, (store, name, signal) =>
           Promise.all([store.read(name, signal), readNotes(store, name, voterIds, signal)]),
         )
         .catch((error: unknown) => [messageOf(error), []] as const),
@@ -52,11 +49,7 @@ async function readWitnessOnce(
   return { objects: readings.map(([object]) => object), notes: readings.flatMap(([, notes]) => notes) };
 }
 
-/**
- * Polls the witness store until a voter writes a new progress note there. Gives up once so much time has
- * passed that the voters must be down. The timestamp in a note can't show that a voter is down, because
- * clocks may differ.
- */
+/** Polls the witness store until a voter writes a new progress note, which proves that the voter is running. Gives up after `WITNESS_WATCH_MS`, when the voters must be down. Checking the timestamp of the existing note would not be enough, because the machines' clocks may differ. */
 export async function awaitNextNote(
   initialReading: WitnessReading,
   survey: Survey,
@@ -64,7 +57,7 @@ export async function awaitNextNote(
 ): Promise<WitnessReading> {
   const deadline = dependencies.clock.now() + WITNESS_WATCH_MS;
   for (;;) {
-    await pause(POLL_MS, dependencies.clock);
+    await pause(POLL_INTERVAL_MS, dependencies.clock);
     const latestReading = await readWitnessOnce(survey, dependencies);
     if (dependencies.clock.now() >= deadline || findNewNote(initialReading, latestReading) !== undefined)
       return latestReading;

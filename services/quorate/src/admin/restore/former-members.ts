@@ -4,6 +4,7 @@ import { loadPosition } from "@quorate/restore";
 import { decodeSnapshotRows } from "@quorate/wire";
 import { CommandError } from "../../terminal/command-error";
 
+/** The cluster's member list, as the row `membership` of a backup stores it in JSON. */
 interface MembershipRow {
   readonly members: readonly {
     readonly id: string;
@@ -11,15 +12,16 @@ interface MembershipRow {
     readonly peerUrls: readonly string[];
     readonly clientUrls: readonly string[];
   }[];
+  /** The ids of the members that are learners. */
   readonly learners: readonly string[];
 }
 
 /**
  * Reads who the voters were when a backup was made.
  *
- * @param chunks The contents of the backup. Only their beginning is read, since `meta` is the first column.
+ * @param chunks The contents of the backup. Only their beginning is read, because the member list is in the first column family, `meta`.
  * @returns The voters in the form of `--initial-cluster`: `NAME=PEER_URL,…`.
- * @throws {CommandError} The backup doesn't have their peer URLs.
+ * @throws {CommandError} The backup doesn't have the voters' peer URLs.
  */
 export async function formerMembers(chunks: AsyncIterable<Uint8Array>): Promise<string> {
   const membership = await readBackupMembership(chunks);
@@ -47,11 +49,11 @@ export async function readBackupTerm(chunks: AsyncIterable<Uint8Array>): Promise
   return loadPosition({ get: () => row }).term;
 }
 
-async function readMetaRow(chunks: AsyncIterable<Uint8Array>, name: string): Promise<Uint8Array | undefined> {
+async function readMetaRow(chunks: AsyncIterable<Uint8Array>, rowKey: string): Promise<Uint8Array | undefined> {
   for await (const chunk of chunks) {
     for (const { column, keys, values } of decodeSnapshotRows(chunk)) {
       if (column !== "meta") return undefined;
-      const index = keys.findIndex((key) => decodeUtf8(key) === name);
+      const index = keys.findIndex((key) => decodeUtf8(key) === rowKey);
       if (index >= 0) return values[index];
     }
   }

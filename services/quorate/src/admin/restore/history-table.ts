@@ -13,7 +13,7 @@ export function historyTable(histories: readonly History<Manifest>[]): string {
     secondText(history.branch.since),
     secondText(lastBackupTime(history)),
     String(history.ownBackups.at(-1)!.revision),
-    keysText(history),
+    keyCountText(history),
     String(history.ownBackups.length),
     historyRemarks(history),
   ]);
@@ -21,10 +21,7 @@ export function historyTable(histories: readonly History<Manifest>[]): string {
   return decodeUtf8(table(columnTitles, rows)).trimEnd();
 }
 
-/**
- * Returns the most recent key count that a cluster's backups record, with its revision. A full backup always
- * records the count. An incremental backup has it only in its optional `lineage` blob.
- */
+/** Returns the number of keys in a cluster according to its newest backup that records this number, and that backup's revision. A full backup always records the number. An incremental backup records it only in an optional part, its `lineage` blob. */
 export function lastKeyCount({
   backups,
 }: History<Manifest>): { readonly keys: number; readonly revision: number } | undefined {
@@ -39,7 +36,7 @@ export function lastKeyCount({
   );
 }
 
-function keysText(history: History<Manifest>): string {
+function keyCountText(history: History<Manifest>): string {
   const keyCount = lastKeyCount(history);
   if (keyCount === undefined) return "-";
   const isCountOutdated = keyCount.revision < history.ownBackups.at(-1)!.revision;

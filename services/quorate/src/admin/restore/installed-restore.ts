@@ -29,8 +29,8 @@ export function withInstalledDefaults(
   const { configDir, cluster, name, dataDir, members, backups } = installedMember;
   if (backups === undefined)
     throw usageError(`The settings in ${configDir} name no backup target. Give --from.`);
-  const needsMembers = flags.sameMembers !== true && flags.initialCluster === undefined;
-  if (needsMembers && members === undefined)
+  const needsMembersFromSettings = flags.sameMembers !== true && flags.initialCluster === undefined;
+  if (needsMembersFromSettings && members === undefined)
     throw usageError(
       `The settings in ${configDir} don't list the members. Run quorate init and this machine's install.sh again, or give --same-members.`,
     );
@@ -43,7 +43,7 @@ export function withInstalledDefaults(
     initialClusterToken: cluster,
     ...(encryptionKeyFile && { encryptionKeyFile }),
     ...(s3Files && { s3Files }),
-    ...(needsMembers && { initialCluster: members! }),
+    ...(needsMembersFromSettings && { initialCluster: members! }),
     ...flags,
   };
 }
@@ -69,14 +69,14 @@ export function requireEmptyDataDirectory({ dataDir, unit, name }: InstalledMemb
  *
  * @throws {CommandError} There is no such point, or it may not be the newest.
  */
-export async function openKnownPoint(flags: RestoreFlags, isInstalled: boolean): Promise<OpenRestorePoint> {
+export async function openKnownPoint(flags: RestoreFlags, usesInstalledSettings: boolean): Promise<OpenRestorePoint> {
   const rememberedBackups = await findRememberedBackups(
     { target: flags.from, s3Files: flags.s3Files },
     undefined,
   );
   const restorePoint = await openRestorePoint({ ...flags, remembered: rememberedBackups }).catch(
     (cause: unknown) => {
-      if (!(cause instanceof NoSuchBackupError) || !isInstalled) throw cause;
+      if (!(cause instanceof NoSuchBackupError) || !usesInstalledSettings) throw cause;
       throw new CommandError(
         `${cause.message.replace(/\.$/, "")}. The target in this machine's settings is ${flags.from}.`,
         1,
@@ -103,9 +103,7 @@ function isPerMachineTarget(from: string): boolean {
 }
 
 /**
- * Switches from root to the user of the systemd units. That user can edit the settings that name the backups
- * and their keys, so root must not open those paths. If the restore targets the member's data directory, that
- * user is first made the directory's owner, as systemd would do.
+ * Switches from root to the service user, which the systemd units run as. The service user can edit the settings that give the paths of the backups and their keys, so opening those paths as root would be unsafe. If the restore writes to the installed member's data directory, the service user is first made its owner, as systemd would do.
  *
  * @throws {CommandError} The flags name a different data directory, which that user can't create.
  */
@@ -119,10 +117,9 @@ export async function becomeInstalledUser(
     for (const path of [dirname(dataDir), dataDir].filter((candidate) => existsSync(candidate)))
       lchownSync(path, owner.uid, owner.gid);
   }
-  // `becomeServiceUser` reads the files that `flags` names while it is still root. So don't pass `flags` if
-  // the key file's path comes from the settings, which the service user can edit.
-  const isKeyFromSettings = flags.encryptionKeyFile === backups?.encryptionKeyFile;
-  if (isKeyFromSettings) await becomeServiceUser(owner);
+  // `becomeServiceUser` reads the files that `flags` names before it drops root privileges. So `flags` must not be passed if the path of the encryption key comes from the settings, because the service user can edit that path.
+  const isKeyPathFromSettings = flags.encryptionKeyFile === backups?.encryptionKeyFile;
+  if (isKeyPathFromSettings) await becomeServiceUser(owner);
   else await becomeServiceUser(owner, flags);
   if (flags.dataDir === dataDir || canCreate(flags.dataDir)) return;
   const keyFlagText =

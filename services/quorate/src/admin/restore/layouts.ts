@@ -37,13 +37,10 @@ export interface RestoreLayout {
   readonly startCommand: string;
 }
 
-const MEMBERS_MAX = 9;
+const DEV_MEMBERS_MAX = 9;
 const PEER_URL_DEFAULT = "http://localhost:2380";
 
-/**
- * Chooses the id of the new cluster. The arguments are the cluster's name, and the default id that is derived
- * from the member ids.
- */
+/** A function that chooses the id of the restored cluster. It gets the cluster's name and the default id, which is derived from the member ids. */
 type ChooseClusterId = (cluster: string, derivedId: bigint) => bigint;
 
 /**
@@ -67,15 +64,13 @@ export function chooseLayout(
   }
 }
 
-/**
- * The layout for `quorate member`. The ids are derived from the token and the peer URLs, as in a new cluster.
- */
+/** Returns the data directory layout for `quorate member`. As in a new cluster, the member ids and the cluster id are derived from `--initial-cluster-token` and the peer URLs. */
 function memberLayout(flags: RestoreFlags, chooseClusterId: ChooseClusterId): RestoreLayout {
   const name = flags.name ?? "default";
   // Without `--initial-cluster-token`, the original cluster may still be running. So the restored cluster
   // gets a random name, to keep the two apart.
-  const newToken = (): string => `restored-${randomBytes(4).toString("hex")}`;
-  const token = parseClusterNameFlag("--initial-cluster-token", flags.initialClusterToken ?? newToken());
+  const randomClusterToken = (): string => `restored-${randomBytes(4).toString("hex")}`;
+  const clusterToken = parseClusterNameFlag("--initial-cluster-token", flags.initialClusterToken ?? randomClusterToken());
   const advertisedUrls = advertisedPeerUrls(name, flags);
   const initialMembers = parseInitialCluster(
     flags.initialCluster ?? advertisedUrls.map((url) => `${name}=${url}`).join(),
@@ -86,14 +81,14 @@ function memberLayout(flags: RestoreFlags, chooseClusterId: ChooseClusterId): Re
     throw usageError(
       `--initial-cluster has ${ownMember.peerUrls.join()} for ${name}, but --initial-advertise-peer-urls is ${advertisedUrls.join()}`,
     );
-  const members = withInitialMemberIds(initialMembers, token);
-  const memberId = initialMemberId(ownMember.peerUrls, token);
-  const clusterId = chooseClusterId(token, bootstrapClusterId(members.map(({ id }) => id)));
-  const peers = initialMembers
+  const members = withInitialMemberIds(initialMembers, clusterToken);
+  const memberId = initialMemberId(ownMember.peerUrls, clusterToken);
+  const clusterId = chooseClusterId(clusterToken, bootstrapClusterId(members.map(({ id }) => id)));
+  const otherPeerUrls = initialMembers
     .filter((initialMember) => initialMember !== ownMember)
     .flatMap(({ peerUrls }) => peerUrls);
   return {
-    cluster: token,
+    cluster: clusterToken,
     clusterId,
     members: requireDistinctMembers(members),
     memberDirectories: [{ memberId, directory: "member" }],
@@ -103,10 +98,10 @@ function memberLayout(flags: RestoreFlags, chooseClusterId: ChooseClusterId): Re
         name,
         memberId,
         clusterId,
-        cluster: token,
+        cluster: clusterToken,
         origin: "founder",
         hasRun: true,
-        peers,
+        peers: otherPeerUrls,
       });
     },
     startCommand: memberStartCommand(name, flags.dataDir, advertisedUrls),
@@ -118,16 +113,16 @@ function memberLayout(flags: RestoreFlags, chooseClusterId: ChooseClusterId): Re
  * needs no flags for the cluster or the other members, because the data directory records them.
  */
 function memberStartCommand(name: string, dataDir: string, advertisedUrls: readonly string[]): string {
-  const args = [
+  const commandParts = [
     `${commandName()} member`,
     ...(name === "default" ? [] : [`--name ${shellQuote(name)}`]),
     ...(dataDir === resolve(`${name}.quorate`) ? [] : [`--data-dir ${shellQuote(dataDir)}`]),
   ];
   const [peerUrl = PEER_URL_DEFAULT] = advertisedUrls;
-  if (advertisedUrls.join() === PEER_URL_DEFAULT) return args.join(" ");
+  if (advertisedUrls.join() === PEER_URL_DEFAULT) return commandParts.join(" ");
   const clientUrl = peerUrl.replace(/(?::\d*)?\/?$/, ":2379");
   return [
-    ...args,
+    ...commandParts,
     `--initial-advertise-peer-urls ${shellQuote(advertisedUrls.join())}`,
     `--listen-peer-urls ${shellQuote(advertisedUrls.join())}`,
     `--advertise-client-urls ${shellQuote(clientUrl)} --listen-client-urls ${shellQuote(clientUrl)}`,
@@ -185,7 +180,7 @@ function devLayout(flags: RestoreFlags): RestoreLayout {
   const cluster = parseClusterNameFlag("--cluster", flags.cluster ?? CLUSTER_DEFAULT);
   const memberCount =
     flags.members === undefined ? MEMBERS_DEFAULT : parsePositiveCount("--members", flags.members);
-  if (memberCount > MEMBERS_MAX) throw usageError(`--members must be at most ${MEMBERS_MAX}`);
+  if (memberCount > DEV_MEMBERS_MAX) throw usageError(`--members must be at most ${DEV_MEMBERS_MAX}`);
   const topology = { ...newTopology({ cluster, members: memberCount }), initialized: true };
   const members = topology.members.map(({ name, memberId }) => ({
     name,
@@ -214,20 +209,20 @@ export function resolveMemberDirectories(
 }
 
 function requireDistinctMembers(members: readonly RestoredMember[]): readonly RestoredMember[] {
-  for (const values of [members.map(({ name }) => name), members.map(({ id }) => hexId(id))])
-    if (new Set(values).size < values.length) throw usageError("--initial-cluster names a member twice");
+  for (const namesOrIds of [members.map(({ name }) => name), members.map(({ id }) => hexId(id))])
+    if (new Set(namesOrIds).size < namesOrIds.length) throw usageError("--initial-cluster names a member twice");
   return members;
 }
 
-function requireFlag(flags: RestoreFlags, name: keyof RestoreFlags): string {
-  const value = flags[name];
+function requireFlag(flags: RestoreFlags, flagName: keyof RestoreFlags): string {
+  const value = flags[flagName];
   if (typeof value === "string" && value !== "") return value;
-  throw usageError(`--layout ${flags.layout} needs ${flagOf(name)}`);
+  throw usageError(`--layout ${flags.layout} needs ${flagOf(flagName)}`);
 }
 
 function parseIdFlag(flag: string, text: string): bigint {
-  const isId = /^[0-9a-f]{1,16}$/.test(text) && parseHexId(text) !== 0n;
-  if (!isId)
+  const isValidId = /^[0-9a-f]{1,16}$/.test(text) && parseHexId(text) !== 0n;
+  if (!isValidId)
     throw usageError(`${flag}: "${text}" is not an id, which has 1 to 16 hexadecimal digits and is not 0`);
   return parseHexId(text);
 }

@@ -46,14 +46,14 @@ export function completeRestoreFlags(flags: GivenRestoreFlags): RestoreFlags {
  * @throws {CommandError} There were several members, and `--name` or `--initial-cluster-token` is missing.
  */
 export function withMembers(flags: RestoreFlags, initialCluster: string): RestoreFlags {
-  const names = [...new Set(initialCluster.split(",").map((part) => part.slice(0, part.indexOf("="))))];
-  const [firstName] = names;
-  const name = flags.name ?? (names.length === 1 ? firstName : undefined);
-  if (name === undefined || !names.includes(name))
+  const memberNames = [...new Set(initialCluster.split(",").map((part) => part.slice(0, part.indexOf("="))))];
+  const [firstName] = memberNames;
+  const name = flags.name ?? (memberNames.length === 1 ? firstName : undefined);
+  if (name === undefined || !memberNames.includes(name))
     throw usageError(
-      `The members at the time of the backup were ${names.join(", ")}. Say with --name which one this is.`,
+      `The members at the time of the backup were ${memberNames.join(", ")}. Say with --name which one this is.`,
     );
-  if (names.length > 1 && flags.initialClusterToken === undefined)
+  if (memberNames.length > 1 && flags.initialClusterToken === undefined)
     throw usageError(
       "The new cluster needs a name, the same for all members: --initial-cluster-token NAME. It may be the former name.",
     );

@@ -7,7 +7,7 @@ import { shellQuote } from "../../terminal/command-name";
 import type { RestoreLayout } from "./layouts";
 import type { RestoreFlags } from "./restore-flags";
 
-type Flags = Pick<RestoreFlags, "layout" | "initialCluster" | "clusterId">;
+type NextStepsFlags = Pick<RestoreFlags, "layout" | "initialCluster" | "clusterId">;
 type RestoredCluster = Pick<
   RestoreLayout,
   "cluster" | "clusterId" | "members" | "memberDirectories" | "startCommand"
@@ -16,21 +16,21 @@ type RestoredCluster = Pick<
 /**
  * Returns the instructions for starting the restored cluster.
  *
- * @param unit The member's systemd unit, if `quorate init` has set this machine up.
+ * @param systemdUnit The member's systemd unit, if `quorate init` has set this machine up.
  */
-export function nextSteps(flags: Flags, layout: RestoredCluster, unit: string | undefined): string {
+export function nextSteps(flags: NextStepsFlags, layout: RestoredCluster, systemdUnit: string | undefined): string {
   const { members, memberDirectories, startCommand } = layout;
-  const isRestored = ({ id }: RestoredCluster["members"][number]): boolean =>
+  const isRestoredMember = ({ id }: RestoredCluster["members"][number]): boolean =>
     memberDirectories.some(({ memberId }) => memberId === id);
-  const systemctlCommand = (name: string): string => `systemctl enable --now ${unit} backup-agent@${name}`;
-  const startText = `Start it:\n  ${printable(unit === undefined ? startCommand : systemctlCommand(members.find(isRestored)!.name))}\n`;
-  const otherMemberNames = members.filter((member) => !isRestored(member)).map(({ name }) => name);
+  const systemctlCommand = (name: string): string => `systemctl enable --now ${systemdUnit} backup-agent@${name}`;
+  const startText = `Start it:\n  ${printable(systemdUnit === undefined ? startCommand : systemctlCommand(members.find(isRestoredMember)!.name))}\n`;
+  const otherMemberNames = members.filter((member) => !isRestoredMember(member)).map(({ name }) => name);
   if (otherMemberNames.length === 0) return startText;
-  const howToStartText = unit === undefined ? "with these flags" : "with its name for NAME";
-  const startLine = unit === undefined ? flagsForOtherMembers(flags, layout) : systemctlCommand("NAME");
+  const howToStartText = systemdUnit === undefined ? "with these flags" : "with its name for NAME";
+  const otherMembersStartLine = systemdUnit === undefined ? flagsForOtherMembers(flags, layout) : systemctlCommand("NAME");
   return (
     `${startText}Then start ${printable(otherMemberNames.join(", "))} with empty data directories. They get their data from this member. Start each ${howToStartText}:\n` +
-    `  ${printable(startLine)}\n`
+    `  ${printable(otherMembersStartLine)}\n`
   );
 }
 
@@ -39,7 +39,7 @@ export function nextSteps(flags: Flags, layout: RestoredCluster, unit: string | 
  * the restore has assigned to them.
  */
 function flagsForOtherMembers(
-  { layout, initialCluster = "", clusterId }: Flags,
+  { layout, initialCluster = "", clusterId }: NextStepsFlags,
   restoredCluster: RestoredCluster,
 ): string {
   const clusterNameFlag = layout === "member" ? "--initial-cluster-token" : "--cluster";

@@ -49,6 +49,7 @@ export function withPointFlags(plan: RestorePlan): string {
   );
 }
 
+/** Returns the current command line, changed to select the plan's revision with `--as-of`. */
 export function withAsOf({ point }: RestorePlan): string {
   return commandWith(["--as-of", "--plan"], ["--as-of", `${point.revision}`]);
 }
@@ -66,11 +67,11 @@ export function explainedRefusal(error: unknown, buildCommand: CommandBuilder): 
     );
   if (!(error instanceof HistoryChoiceError)) return error;
   if (error.histories.length > 0) process.stderr.write(`${historyTable(error.histories)}\n`);
-  const choices = error.histories.map(({ id }) => ({
+  const alternatives = error.histories.map(({ id }) => ({
     description: `the history ${id}`,
     command: commandWith(["--history"], ["--history", id]),
   }));
-  return restoreRefusalError(error.message, choices, error);
+  return restoreRefusalError(error.message, alternatives, error);
 }
 
 export function toAlternative(plan: RestorePlan, buildCommand: CommandBuilder): RestoreAlternative {
@@ -82,10 +83,10 @@ export function toAlternative(plan: RestorePlan, buildCommand: CommandBuilder): 
 
 export function restoreRefusalError(
   reason: string,
-  choices: readonly RestoreAlternative[],
+  alternatives: readonly RestoreAlternative[],
   cause?: unknown,
 ): CommandError {
-  const lines = choices.flatMap(({ description, command }) => [`To take ${description}:`, `  ${command}`]);
-  const firstLine = `${reason}. Nothing was changed.${choices.length > 0 ? "" : " No state can be restored."}`;
+  const lines = alternatives.flatMap(({ description, command }) => [`To take ${description}:`, `  ${command}`]);
+  const firstLine = `${reason}. Nothing was changed.${alternatives.length > 0 ? "" : " No state can be restored."}`;
   return new CommandError([firstLine, ...lines], 1, { cause });
 }

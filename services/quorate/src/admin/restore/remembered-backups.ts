@@ -29,9 +29,9 @@ export async function findRememberedBackups(
 /** Keeps only the backups of one cluster. Several clusters may share a target. */
 export function filterByCluster(
   rememberedBackups: readonly RememberedBackup[] = [],
-  name: string,
+  clusterName: string,
 ): RememberedBackup[] {
-  return rememberedBackups.filter(({ cluster = name }) => cluster === name);
+  return rememberedBackups.filter(({ cluster = clusterName }) => cluster === clusterName);
 }
 
 function readRecordedBackups(dataDir: string | undefined): readonly KnownBackups[] {

@@ -98,13 +98,13 @@ export function restoreCommand(): Command {
       "keep the revision and the history, to look at old data; revisions that clients have seen are used again",
     )
     .action(async (givenFlags: GivenRestoreFlags) => {
-      const member =
+      const installedMemberSettings =
         givenFlags.from === undefined && givenFlags.layout === "member" ? installedMember() : undefined;
       const flags = completeRestoreFlags(
-        member === undefined ? givenFlags : withInstalledDefaults(givenFlags, member),
+        installedMemberSettings === undefined ? givenFlags : withInstalledDefaults(givenFlags, installedMemberSettings),
       );
       const dataDir = resolve(flags.dataDir);
-      await withRestoreErrors(dataDir, () => restore({ ...flags, dataDir }, member));
+      await withRestoreErrors(dataDir, () => restore({ ...flags, dataDir }, installedMemberSettings));
     });
 }
 
@@ -133,7 +133,7 @@ async function restore(
   await using restorePoint = await openKnownPoint(givenFlags, installedMember !== undefined);
   tuneForBulkData();
   const { repository, clusterOf, histories, highestRevision } = restorePoint;
-  const usedClusterIds = new Set(histories.map(({ lineage }) => lineage.clusterId));
+  const clusterIdsWithBackups = new Set(histories.map(({ lineage }) => lineage.clusterId));
   await restorePoint.read(async (plan, state) => {
     const { point } = plan;
     const authAndQuotas = await restoredAccess(restorePoint, plan, givenFlags.usersFrom);
@@ -143,7 +143,7 @@ async function restore(
         : givenFlags),
     };
     const layout = chooseLayout(flags, (cluster, id) =>
-      cluster === clusterOf ? restoredClusterId(id, point.id, usedClusterIds, printWarning) : id,
+      cluster === clusterOf ? restoredClusterId(id, point.id, clusterIdsWithBackups, printWarning) : id,
     );
     if (bumpRevision > 0 && point.revision + bumpRevision <= highestRevision)
       printWarning(
@@ -172,9 +172,9 @@ async function restore(
       return membersResult;
     });
     rowProgress.end();
-    const instructions = nextSteps(flags, layout, memberBeingRestored?.unit);
+    const startInstructions = nextSteps(flags, layout, memberBeingRestored?.unit);
     process.stdout.write(
-      `${restoreSummary({ ...restorePoint, ...plan }, flags, restoreResult)}\n${instructions}`,
+      `${restoreSummary({ ...restorePoint, ...plan }, flags, restoreResult)}\n${startInstructions}`,
     );
   });
 }
@@ -194,21 +194,18 @@ function restoreSummary(
     ? "At the first start the revision jumps, and all earlier ones are compacted. To read the old history, restore with --keep-revisions.\n"
     : continuationText;
   const [fullBackup] = chain;
-  const isContinuous = fullBackup?.stream !== undefined && chain.length > 1;
-  const sourcesText = isContinuous
+  const isFromContinuousBackup = fullBackup?.stream !== undefined && chain.length > 1;
+  const backupsUsedText = isFromContinuousBackup
     ? `${fullBackup.id} and the changes up to ${listedIdOf(point)}`
     : chain.map(({ id }) => id).join(", ");
   return (
-    `Restored revision ${revision} of ${printable(clusterOf)} into ${flags.dataDir}, from ${sourcesText}.\n` +
+    `Restored revision ${revision} of ${printable(clusterOf)} into ${flags.dataDir}, from ${backupsUsedText}.\n` +
     `It had been written by ${timeText(time)}.\n` +
     `${revisionBumpText}HashKV at revision ${revision}: ${hash}.`
   );
 }
 
-/**
- * Runs `action`. An error that has a `code` is expected, and is reported as a one-line message. Any other
- * error is rethrown, so that its stack trace is shown.
- */
+/** Runs the restore in `action`, and converts its errors for the user. An error with a `code` property is an expected failure, and becomes a one-line message. Any other error is rethrown, so that its stack trace is shown. */
 async function withRestoreErrors(dataDir: string, action: () => Promise<void>): Promise<void> {
   try {
     await action();

@@ -9,6 +9,7 @@ export const HISTORY_HELP =
 
 /** The flags that select a backup store, and the state to restore from that store. */
 export interface BackupChoice {
+  /** The backup store: a directory, or an `s3://` URL. */
   readonly from: string;
   /** The name of the cluster that was backed up. `undefined`: the only cluster in the store. */
   readonly clusterOf?: string;
@@ -17,6 +18,7 @@ export interface BackupChoice {
    * the cluster that has replaced all the others.
    */
   readonly history?: string;
+  /** The id of the backup to restore. */
   readonly backup?: string;
   readonly toRevision?: string;
   readonly toTime?: string;
@@ -32,30 +34,29 @@ export interface BackupChoice {
    * flag.
    */
   readonly revisionAtTime?: number | undefined;
-  /**
-   * The latest backups that agents and members have recorded for this store. This is not a command-line flag.
-   */
+  /** The latest backups that this store should contain, according to the records of backup agents and members. This is not a command-line flag. */
   readonly remembered?: readonly RememberedBackup[];
 }
 
 /** The flags of `quorate restore`. */
 export interface RestoreFlags extends BackupChoice {
   readonly dataDir: string;
+  /** The program that will use the data directory: `member`, `raft-node` or `dev`. */
   readonly layout: string;
+  /** The name of the restored member. */
   readonly name?: string;
   readonly memberId?: string;
+  /** The name of the new cluster. */
   readonly cluster?: string;
   readonly clusterId?: string;
   readonly initialCluster?: string;
-  /** The new cluster has the members of the old one. */
+  /** True if the new cluster gets the same member names and peer URLs as the cluster that was backed up. */
   readonly sameMembers?: boolean;
   readonly initialClusterToken?: string;
   readonly initialAdvertisePeerUrls?: string;
+  /** The number of members of a development cluster. */
   readonly members?: string;
-  /**
-   * Which backup's users, roles and quotas to restore, if they differ between the backups before and after
-   * the restore point.
-   */
+  /** A restore point may lie between two backups whose users, roles or quotas differ. This flag says whether they are taken from the earlier or from the later backup. */
   readonly usersFrom?: "earlier" | "later";
   readonly bumpRevision?: string;
   readonly markCompacted?: boolean;
@@ -97,10 +98,7 @@ export function parseBumpRevision({ bumpRevision, markCompacted, keepRevisions }
     : parsePositiveCount("--bump-revision", bumpRevision, RESTORED_REVISION_MAX);
 }
 
-/**
- * Returns true if the restored cluster bumps its revision by an amount that is derived from the current time.
- * That is the default.
- */
+/** Returns true if the restored cluster raises its revision at the first start, by an amount that is derived from the current time. This is the default, which `--bump-revision` and `--keep-revisions` turn off. */
 export function jumpsByClock({ bumpRevision, keepRevisions }: RestoreFlags): boolean {
   return bumpRevision === undefined && keepRevisions !== true;
 }

@@ -46,8 +46,9 @@ export interface ResolvedRestorePoint extends RestorePlan {
   readonly histories: readonly History<Manifest>[];
   /** The highest revision in any of these histories. */
   readonly highestRevision: number;
+  /** The backup data and the revision to restore, as input for `restoreState`. */
   readonly state: RestoreInput;
-  /** Returns the backups that can't be used, including those that `read` has found. */
+  /** Returns the backups that are corrupt or unreadable. The list grows when `read` finds more such backups. */
   problems(): ListedTarget["problems"];
   /**
    * Calls `action` to read the backups. If a backup turns out to be corrupt or unreadable, and other backups
@@ -59,7 +60,9 @@ export interface ResolvedRestorePoint extends RestorePlan {
   read<T>(action: (plan: RestorePlan, state: RestoreInput) => Promise<T>): Promise<T>;
 }
 
+/** A restore point whose backup store is open. Disposing it closes the store. */
 export interface OpenRestorePoint extends ResolvedRestorePoint, AsyncDisposable {
+  /** The name of the cluster that was backed up. */
   readonly clusterOf: string;
 }
 
@@ -74,19 +77,19 @@ export async function openRestorePoint(
 ): Promise<OpenRestorePoint> {
   const { encryptionKeyFile } = choice;
   parseRestoreTarget(choice);
-  const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
-  await using stack = new AsyncDisposableStack();
-  using _settings = await useS3Settings(choice.from, choice.s3Files);
-  const store = stack.use(await openBlobStore(choice.from, { warn: printWarning }));
+  const encryptionKey = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
+  await using cleanupStack = new AsyncDisposableStack();
+  using _s3Settings = await useS3Settings(choice.from, choice.s3Files);
+  const store = cleanupStack.use(await openBlobStore(choice.from, { warn: printWarning }));
   const backedUpClusterName = choice.clusterOf ?? (await requireSingleClusterName(store, choice.from));
-  const repository = new BackupRepository({ cluster: backedUpClusterName, key }, { store });
+  const repository = new BackupRepository({ cluster: backedUpClusterName, key: encryptionKey }, { store });
   const restorePoint = await findRestorePoint(
     repository,
     { ...choice, remembered: filterByCluster(choice.remembered, backedUpClusterName) },
     choice.asOf === undefined ? withPointFlags : withAsOf,
     chooseHistory,
   );
-  const resources = stack.move();
+  const resources = cleanupStack.move();
   return {
     ...restorePoint,
     clusterOf: backedUpClusterName,
@@ -107,21 +110,21 @@ export async function findRestorePoint(
   chooseHistory: HistoryChooser = () => undefined,
 ): Promise<ResolvedRestorePoint> {
   const { remembered: rememberedBackups, revisionAtTime } = choice;
-  const target = parseRestoreTarget(choice);
-  const isBackupIdGiven = typeof target === "object" && "backup" in target;
-  const reportedProblemKeys = new Set<string>();
+  const restoreTarget = parseRestoreTarget(choice);
+  const isBackupIdGiven = typeof restoreTarget === "object" && "backup" in restoreTarget;
+  const reportedProblemIds = new Set<string>();
   const buildRequest = ({ histories, problems }: ListedTarget): RestoreRequest => {
     for (const { id, error } of problems.toReversed()) {
       // Thousands of backups may need the same missing encryption key, so only the newest of those backups is
       // reported.
-      const problemKey = error instanceof BackupKeyError ? error.why : id;
-      if (!reportedProblemKeys.has(problemKey)) process.stderr.write(textLine(error.message));
-      reportedProblemKeys.add(problemKey);
+      const problemId = error instanceof BackupKeyError ? error.why : id;
+      if (!reportedProblemIds.has(problemId)) process.stderr.write(textLine(error.message));
+      reportedProblemIds.add(problemId);
     }
     if (histories.length === 0 && problems.length > 0 && !isBackupIdGiven)
       throw new NoReadableBackupError("There are no backups that can be read");
     return {
-      target,
+      target: restoreTarget,
       revisionAtTime,
       history: choice.history ?? (isBackupIdGiven ? undefined : chooseHistory(histories)?.id),
     };
@@ -132,8 +135,8 @@ export async function findRestorePoint(
   const planningResult = await planFromTarget(repository, buildRequest, rememberedBackups).catch(
     throwWithAlternatives,
   );
-  const { contents, request, plan } = planningResult;
-  const { histories } = contents;
+  const { contents: storeContents, request, plan } = planningResult;
+  const { histories } = storeContents;
   if (histories.length > 1 && !isBackupIdGiven)
     process.stderr.write(
       `The target has ${histories.length} histories of this name. Reading ${plan.history.id}.\n`,
@@ -148,8 +151,8 @@ export async function findRestorePoint(
     revision: point.revision,
     expected: point.chain.at(-1)!.hashKv,
   });
-  let { problems } = contents;
-  const read: ResolvedRestorePoint["read"] = (action) =>
+  let { problems } = storeContents;
+  const readBackups: ResolvedRestorePoint["read"] = (action) =>
     readWithFallback(
       planningResult,
       rememberedBackups,
@@ -165,7 +168,7 @@ export async function findRestorePoint(
         problems = [...problems, problem];
       },
     ).catch(throwWithAlternatives);
-  const highestRevision = highestRevisionIn(contents.manifests);
+  const highestRevision = highestRevisionIn(storeContents.manifests);
   return {
     ...plan,
     repository,
@@ -174,7 +177,7 @@ export async function findRestorePoint(
     highestRevision,
     state: toRestoreInput(plan),
     problems: () => problems,
-    read,
+    read: readBackups,
   };
 }
 

@@ -2,10 +2,9 @@ import { hexId } from "@quorate/base";
 import { bootstrapClusterId } from "@quorate/member-directory";
 
 /**
- * Returns the cluster id for a restore that reuses the former cluster name. With the same name and members,
- * the derived id could equal the id of an earlier cluster. Both clusters' backups would then be in one
- * directory with the same id, and a backup chain could mix their data. So the backup's id is mixed into the
- * cluster id. A random id wouldn't work, because each member is restored separately on its own machine.
+ * Returns the cluster id for a restored cluster that has the same name as the cluster that was backed up.
+ *
+ * The default id is derived from the name and the members, so it could equal the id of an earlier cluster. The backups of both clusters would then be in one directory under one id, and a backup chain could mix their data. To prevent that, the backup's id is hashed into the cluster id. A random id wouldn't work, because each member is restored separately on its own machine.
  *
  * @param backupId The id of the last backup that is restored.
  * @param usedIds The ids of the clusters that have backups under this name.

@@ -4,10 +4,7 @@ import { usageError } from "../../terminal/command-error";
 export interface ParsedTime {
   /** Milliseconds since 1970. */
   readonly time: number;
-  /**
-   * The age in seconds, if the user gave an age such as `10m`. Such a value means a different time in each
-   * run.
-   */
+  /** Set if the user gave an age such as `10m` instead of a timestamp: that age, in seconds. An age means a different time in each run of the command. */
   readonly age?: number;
 }
 
@@ -18,12 +15,12 @@ const AGE_UNITS: readonly (readonly [name: RegExp, seconds: number])[] = [
   [/^(?:d|days?)$/, 86_400],
   [/^(?:w|weeks?)$/, 604_800],
 ];
-const AMOUNT_WITH_UNIT = /(\d+(?:\.\d+)?|an? ) ?([a-z]+) ?/gy;
+const AMOUNT_WITH_UNIT_PATTERN = /(\d+(?:\.\d+)?|an? ) ?([a-z]+) ?/gy;
 /**
  * Matches a timestamp as `date`, git and Go print it. A space may replace the `T`, and may precede the zone
  * offset. The zone's name may follow the offset.
  */
-const TIMESTAMP =
+const TIMESTAMP_PATTERN =
   /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(?:Z|UTC|GMT|([+-]\d\d):?(\d\d)?(?: [A-Z]{3,5})?)$/i;
 
 /**
@@ -32,18 +29,15 @@ const TIMESTAMP =
  */
 export const STARTED_AT = Math.floor(performance.timeOrigin);
 
-/**
- * Returns the command-line arguments with each age, such as `10m`, replaced by a timestamp. An age would mean
- * a later time if the user ran the suggested command afterwards.
- */
+/** Returns the command-line arguments with each age, such as `10m`, replaced by a timestamp. The result is for commands that are suggested to the user. The user runs them later, when the same age would mean a later time. */
 export function withAbsoluteTimes(args: readonly string[], now = STARTED_AT): string[] {
-  // With `--plan`, nothing needs replacing: the plan's name already contains its timestamp.
+  // With `--plan`, the ages can stay. The plan name that follows this flag already contains the absolute time.
   if (args.some((arg) => /^--plan(?:=|$)/.test(arg))) return [...args];
   return args.map((arg, index) => {
-    const [, flag = "", inlineValue] = /^(--(?:to-time|as-of)=)(.*)$/s.exec(arg) ?? [];
+    const [, flagWithEquals = "", inlineValue] = /^(--(?:to-time|as-of)=)(.*)$/s.exec(arg) ?? [];
     const value = inlineValue ?? (["--to-time", "--as-of"].includes(args[index - 1]!) ? arg : "");
-    const seconds = parseAgeSeconds(value);
-    return seconds === undefined ? arg : `${flag}${new Date(Math.round(now - seconds * 1000)).toISOString()}`;
+    const ageSeconds = parseAgeSeconds(value);
+    return ageSeconds === undefined ? arg : `${flagWithEquals}${new Date(Math.round(now - ageSeconds * 1000)).toISOString()}`;
   });
 }
 
@@ -60,18 +54,18 @@ export function parseTimeFlag(
   otherFormsText = "",
 ): ParsedTime {
   const text = value.trim().replaceAll(/\s+/g, " ");
-  const seconds = parseAgeSeconds(value);
-  if (seconds !== undefined && seconds * 1000 < now)
-    return { time: Math.round(now - seconds * 1000), age: seconds };
-  const [, day = "", timeOfDay, offsetHours, offsetMinutes = "00"] = TIMESTAMP.exec(text) ?? [];
-  const time = Date.parse(
+  const ageSeconds = parseAgeSeconds(value);
+  if (ageSeconds !== undefined && ageSeconds * 1000 < now)
+    return { time: Math.round(now - ageSeconds * 1000), age: ageSeconds };
+  const [, day = "", timeOfDay, offsetHours, offsetMinutes = "00"] = TIMESTAMP_PATTERN.exec(text) ?? [];
+  const epochMs = Date.parse(
     `${day}T${timeOfDay}${offsetHours === undefined ? "Z" : `${offsetHours}:${offsetMinutes}`}`,
   );
-  if (Number.isNaN(time) || !isValidDate(day))
+  if (Number.isNaN(epochMs) || !isValidDate(day))
     throw usageError(
       `${flag} needs ${otherFormsText}an age such as 10m, or a time with its zone, such as 2026-01-31T12:00:00Z, not "${value}"`,
     );
-  return { time };
+  return { time: epochMs };
 }
 
 /** Returns whether the day exists. `Date` would read the 31st of February as the 3rd of March. */
@@ -87,9 +81,9 @@ function parseAgeSeconds(value: string): number | undefined {
     .replaceAll(/\s+/g, " ")
     .toLowerCase()
     .replace(/^-| ago$/, "");
-  const parts = [...text.matchAll(AMOUNT_WITH_UNIT)];
-  if (parts.length === 0 || parts.map(([matchedText]) => matchedText).join("") !== text) return undefined;
-  const seconds = parts.reduce((sum, [, amount = "", unit = ""]) => {
+  const amountMatches = [...text.matchAll(AMOUNT_WITH_UNIT_PATTERN)];
+  if (amountMatches.length === 0 || amountMatches.map(([matchedText]) => matchedText).join("") !== text) return undefined;
+  const seconds = amountMatches.reduce((sum, [, amount = "", unit = ""]) => {
     const [, unitSeconds = NaN] = AGE_UNITS.find(([name]) => name.test(unit)) ?? [];
     return sum + unitSeconds * (amount.startsWith("a") ? 1 : Number(amount));
   }, 0);

@@ -13,12 +13,9 @@ interface SiteFlags extends OutputFlags {
 }
 
 const POLL_INTERVAL_MS = 300;
-const FINISH_TIMEOUT_MS = 90_000;
+const SITE_MOVE_TIMEOUT_MS = 90_000;
 
-/**
- * Builds `quorate site`, which moves the cluster's votes to a site (such as a data center) whose members are
- * standbys.
- */
+/** Builds `quorate site`, which turns the standby members at another site (such as a data center) into the cluster's voters. */
 export function siteCommand(): Command {
   return (
     new Command("site")
@@ -59,18 +56,17 @@ async function failOver(site: string | undefined, flags: SiteFlags): Promise<voi
   const requestFailover = (choice: SiteChoice): Promise<SiteMove> =>
     withClient({ ...flags, healthIsEnough: true }, ({ membership }) => membership.failOver(choice));
   const needsConfirmation = flags.yes !== true && flags.dryRun !== true;
-  const plan = await requestFailover({ site, dryRun: needsConfirmation || flags.dryRun });
-  printLines(flags, ...plan.notes);
-  if (!needsConfirmation) return await finishSiteMove(plan, flags);
-  if (plan.source === "")
+  const plannedMove = await requestFailover({ site, dryRun: needsConfirmation || flags.dryRun });
+  printLines(flags, ...plannedMove.notes);
+  if (!needsConfirmation) return await finishSiteMove(plannedMove, flags);
+  if (plannedMove.source === "")
     throw new CommandError(
       "The cluster lives, so nothing was changed. `quorate site switch` moves the votes without a loss.",
     );
-  await confirm(`Is the other site lost, and shall site ${plan.site} take over? Type yes: `);
-  const siteMove = await requestFailover({ site: plan.site, source: plan.source });
-  // Members may have joined or left while the confirmation prompt was open, so print the remarks that the
-  // plan didn't have.
-  printLines(flags, ...siteMove.notes.filter((remark) => !plan.notes.includes(remark)));
+  await confirm(`Is the other site lost, and shall site ${plannedMove.site} take over? Type yes: `);
+  const siteMove = await requestFailover({ site: plannedMove.site, source: plannedMove.source });
+  // Members may have joined or left while the user was being asked for confirmation. So print the notes of the real failover that the dry run didn't show.
+  printLines(flags, ...siteMove.notes.filter((remark) => !plannedMove.notes.includes(remark)));
   await finishSiteMove(siteMove, flags);
 }
 
@@ -86,7 +82,7 @@ async function waitUntilVotesMoved(siteMove: SiteMove, flags: SiteFlags): Promis
     flags,
     `Waiting for ${siteMove.source || `site ${siteMove.site}`} to serve. The change goes on if you stop this command.`,
   );
-  const deadline = systemClock.now() + FINISH_TIMEOUT_MS;
+  const deadline = systemClock.now() + SITE_MOVE_TIMEOUT_MS;
   let hasReportedServing = false;
   let waitReason = "";
   for (; systemClock.now() < deadline; await pause(POLL_INTERVAL_MS)) {
@@ -104,7 +100,7 @@ async function waitUntilVotesMoved(siteMove: SiteMove, flags: SiteFlags): Promis
     waitReason = `these members have no vote yet: ${progress.waiting.join(", ")}`;
   }
   throw new CommandError(
-    `The change has begun, but has not finished within ${FINISH_TIMEOUT_MS / 1000} s (${waitReason}). \`quorate doctor\` and the logs of the members say why. ` +
+    `The change has begun, but has not finished within ${SITE_MOVE_TIMEOUT_MS / 1000} s (${waitReason}). \`quorate doctor\` and the logs of the members say why. ` +
       (siteMove.source === ""
         ? "If a site was lost in the middle of the switch, run `quorate site failover` at the other one."
         : `If ${siteMove.source} has stopped, start it. If it is lost, run this command again.`),
@@ -122,8 +118,7 @@ function checkProgress(
   flags: SiteFlags,
 ): Promise<string | (Record<"voters" | "waiting", string[]> & { readonly revision: number })> {
   return withClient(flags, async (client) => {
-    // A linearizable read shows that the cluster serves requests. Unlike a status request, a read doesn't
-    // depend on the gateway's home member (the member whose id the gateway reports).
+    // Use a linearizable read to check that the cluster serves requests. A status request would not do, because it is answered by one particular member, the gateway's home member.
     const { clusterId, revision } = (await client.range("site", { countOnly: true })).header;
     if (clusterId !== siteMove.clusterId) return "the former cluster still answers";
     const members = await client.members();
@@ -131,19 +126,19 @@ function checkProgress(
       .filter(({ isLearner }) => !isLearner)
       .map(({ name }) => name)
       .sort();
-    const isSwitch = siteMove.source === "";
-    if (isSwitch && voters.some((name) => !siteMove.voters.includes(name)))
+    const isSwitchover = siteMove.source === "";
+    if (isSwitchover && voters.some((name) => !siteMove.voters.includes(name)))
       return "the former voters still vote";
-    const waiting = siteMove.voters.filter((name) => !voters.includes(name));
+    const membersAwaitingVote = siteMove.voters.filter((name) => !voters.includes(name));
     // The source of a failover (the member whose data the new cluster starts from) may be at the old site,
     // and must then lose its vote.
     if (
-      waiting.length === 0 &&
+      membersAwaitingVote.length === 0 &&
       voters.includes(siteMove.source) &&
       !siteMove.voters.includes(siteMove.source)
     )
       return `${siteMove.source} still votes`;
-    return { revision, voters, waiting };
+    return { revision, voters, waiting: membersAwaitingVote };
   });
 }
 

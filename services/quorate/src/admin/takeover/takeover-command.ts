@@ -12,11 +12,9 @@ import { exitCodeOf, parseFindingsFormat, renderFindings } from "../check/check-
 
 const ETCD_OPTIONS_HELP =
   "It takes the flags, ETCD_* variables or --config-file of the etcd on this machine.";
-/**
- * How much `takeover prepare` raises its nice value, so that the running etcd gets the CPU first. With an
- * even lower priority, a starting member would have to wait for this process on a busy machine.
- */
+/** How much `takeover prepare` raises its nice value, so that the running etcd gets the CPU first. The increment is small, because a member that starts meanwhile has to wait for this process, which would take long on a busy machine. */
 const NICE_INCREMENT = 5;
+/** The flags of etcd that determine where its data are. */
 const DATA_DIRECTORY_FLAGS = ["name", "data-dir", "wal-dir"];
 
 interface DirectoryFlags {
@@ -80,7 +78,7 @@ async function runCheckCommand(
   flags: DirectoryFlags & { readonly output: string },
 ): Promise<void> {
   const format = parseFindingsFormat(flags.output);
-  const { parsed, isPartial, findings } = parseFlagsLeniently(toEtcdArgs(args, flags));
+  const { parsed, isPartial: hasOnlyDirectoryFlags, findings } = parseFlagsLeniently(toEtcdArgs(args, flags));
   const takeoverFindings = parsed === undefined ? [] : await checkTakeover(parsed.options);
   const certificatesUncheckedWarning = warning("certificates", {
     text: "they were not checked",
@@ -89,7 +87,7 @@ async function runCheckCommand(
   const allFindings = [
     ...findings,
     ...takeoverFindings.map((finding) =>
-      isPartial && finding.subject === certificatesUncheckedWarning.subject
+      hasOnlyDirectoryFlags && finding.subject === certificatesUncheckedWarning.subject
         ? certificatesUncheckedWarning
         : finding,
     ),
@@ -104,19 +102,19 @@ async function runCheckCommand(
  */
 function parseFlagsLeniently(args: readonly string[]): {
   readonly parsed: ReturnType<typeof parseMemberOptions> | undefined;
-  /** True if only the flags that name the data directory could be used. */
+  /** True if the flags as a whole couldn't be parsed, so that `parsed` has only those that locate the data directory. */
   readonly isPartial: boolean;
   readonly findings: readonly Finding[];
 } {
   const rejectionMessages: string[] = [];
   const rejectedFlagSources = new Set<string>();
-  const tryParse = (includesFlag: Parameters<typeof parseMemberOptions>[2], isQuiet = false) =>
+  const tryParse = (flagFilter: Parameters<typeof parseMemberOptions>[2], omitsMessages = false) =>
     withUsageErrors(() => {
       try {
-        return parseMemberOptions(args, process.env, includesFlag);
+        return parseMemberOptions(args, process.env, flagFilter);
       } catch (error) {
         if (!(error instanceof ConfigurationError)) throw error;
-        if (!isQuiet)
+        if (!omitsMessages)
           for (const line of error.message.split("\n").slice(1)) rejectionMessages.push(line.trim());
         for (const { source } of error.problems) rejectedFlagSources.add(source);
         const unknownFlag = /unknown option '([^=']+)/.exec(error.message)?.[1];
@@ -124,16 +122,16 @@ function parseFlagsLeniently(args: readonly string[]): {
         return undefined;
       }
     });
-  const isAccepted = ({ source, name }: { source: string; name: string }): boolean =>
+  const isFlagNotRejected = ({ source, name }: { source: string; name: string }): boolean =>
     !rejectedFlagSources.has(source) && !rejectedFlagSources.has(`--${name}`);
   // The parser checks flag names first, then their values, and then their combination. So parse repeatedly,
   // each time without the flags rejected so far.
   let parsedOptions = tryParse(undefined);
   for (let rejectedCount = 0; parsedOptions === undefined && rejectedFlagSources.size > rejectedCount;) {
     rejectedCount = rejectedFlagSources.size;
-    parsedOptions = tryParse(isAccepted);
+    parsedOptions = tryParse(isFlagNotRejected);
   }
-  const isPartial = parsedOptions === undefined;
+  const hasOnlyDirectoryFlags = parsedOptions === undefined;
   parsedOptions ??= tryParse(({ name }) => DATA_DIRECTORY_FLAGS.includes(name), true);
   const findings = [
     ...[...new Set(rejectionMessages)].map((text) =>
@@ -145,13 +143,13 @@ function parseFlagsLeniently(args: readonly string[]): {
   ];
   return {
     parsed: parsedOptions,
-    isPartial,
+    isPartial: hasOnlyDirectoryFlags,
     findings: findings.length > 0 ? findings : [ok("flags", "all of them have their effect")],
   };
 }
 
 async function runPrepareCommand(args: readonly string[], flags: PrepareFlags): Promise<void> {
-  const settings = {
+  const prepareSettings = {
     bytesPerSecond: flags.rate === undefined ? undefined : parseRate(flags.rate),
     follows: flags.follow === true,
     forcesHashCheck: flags.hashKv === true,
@@ -166,7 +164,7 @@ async function runPrepareCommand(args: readonly string[], flags: PrepareFlags): 
   try {
     await becomeUserOfEtcd(options);
     process.exitCode = await interruptible(async (signal) => {
-      const isComplete = await prepareTakeover(options, settings, {
+      const isComplete = await prepareTakeover(options, prepareSettings, {
         print,
         signal,
         progress: (label, fraction) => progressBar.show(label, fraction),

@@ -22,18 +22,18 @@ export function mayRepeatRun(oldValue: Uint8Array, nowMs: number, valueAtDeletio
   const cronJobAtDeletion = valueAtDeletion && decodeObject(valueAtDeletion);
   const spec = valueAt(cronJob, "spec");
   if (valueAt(spec, "suspend") === true) return false;
-  const earliestStart = nowMs - Number(valueAt(spec, "startingDeadlineSeconds") ?? Infinity) * 1000;
+  const earliestStartMs = nowMs - Number(valueAt(spec, "startingDeadlineSeconds") ?? Infinity) * 1000;
   const timeZone = textAt(spec, "timeZone");
   // A CronJob without a time zone uses the zone of kube-controller-manager. That is UTC in a container, and
   // otherwise most likely this machine's zone.
-  const zones =
+  const possibleTimeZones =
     timeZone === undefined ? ["UTC", new Intl.DateTimeFormat().resolvedOptions().timeZone] : [timeZone];
   try {
-    return zones.some((zone) => {
+    return possibleTimeZones.some((zone) => {
       const schedule = cronSchedule(textAt(spec, "schedule") ?? "", zone);
-      const isDue = (cronJobVersion: Json | undefined): boolean =>
-        (schedule.after(Math.max(lastScheduleTimeMs(cronJobVersion), earliestStart)) ?? Infinity) <= nowMs;
-      return isDue(cronJob) && (cronJobAtDeletion === undefined || !isDue(cronJobAtDeletion));
+      const hasDueRun = (cronJobVersion: Json | undefined): boolean =>
+        (schedule.after(Math.max(lastScheduleTimeMs(cronJobVersion), earliestStartMs)) ?? Infinity) <= nowMs;
+      return hasDueRun(cronJob) && (cronJobAtDeletion === undefined || !hasDueRun(cronJobAtDeletion));
     });
   } catch {
     return true; // The CronJob is encrypted, or its schedule has a syntax that only Kubernetes understands.

@@ -16,17 +16,17 @@ import {
   type RegistryKey,
 } from "@quorate/kubernetes";
 
+/** An owner of a Kubernetes object, usually from the object's `ownerReferences`. */
 export interface ObjectOwner {
   readonly uid: string | undefined;
-  /**
-   * The keys under which the owner may be stored: in the namespace of the owned object, or cluster-scoped.
-   */
+  /** The etcd keys under which the owner may be stored. There are several, because the owner may be in the owned object's namespace or be cluster-scoped. */
   readonly keys: readonly string[];
   /**
    * False if the owner is a custom resource. A custom resource definition may choose any plural name, so the
    * owner's real key may be missing from `keys`.
    */
   readonly isBuiltIn: boolean;
+  /** True if the owner reference has `controller: true`, so that this owner manages the object. */
   readonly isController: boolean;
 }
 
@@ -35,7 +35,7 @@ export interface ObjectOwner {
  * be parsed from its etcd key are known.
  */
 export interface KubernetesObject extends RegistryKey {
-  /** The resource with its group, such as `pods` or `example.com/databases`. */
+  /** The kind of resource as it appears in the etcd key, with its API group if it has one. Examples: `pods`, `example.com/databases`. */
   readonly path: string;
   readonly isEncrypted: boolean;
   /**
@@ -70,13 +70,9 @@ export interface KubernetesObject extends RegistryKey {
   readonly isUnfinished: boolean;
 }
 
-/**
- * These patterns match the part of a key that follows the Kubernetes API server's key prefix. They are used
- * to find the prefix if it is unknown. Among cluster-scoped objects, only namespaces and volumes matter to an
- * undo.
- */
-const NAMESPACED_PATH = /(?<=.\/)(?:(?:services|[^/]*\.[^/]*)\/)?[^/]+\/[^/]+\/[^/]+$/;
-const CLUSTER_SCOPED_PATH = /(?<=\/)(?:namespaces|persistentvolumes)\/[^/]+$/;
+/** The two patterns below match the end of the etcd key of a Kubernetes object. If the API server's key prefix is unknown, removing the match from a key leaves that prefix. The cluster-scoped pattern covers only namespaces and volumes, because `quorate undelete` needs no other cluster-scoped objects. */
+const NAMESPACED_KEY_PATTERN = /(?<=.\/)(?:(?:services|[^/]*\.[^/]*)\/)?[^/]+\/[^/]+\/[^/]+$/;
+const CLUSTER_SCOPED_KEY_PATTERN = /(?<=\/)(?:namespaces|persistentvolumes)\/[^/]+$/;
 
 /**
  * Summarizes the Kubernetes object that is stored in a key-value. Returns `undefined` for a key that
@@ -90,67 +86,67 @@ export function kubernetesObjectOf(
   knownPrefix?: string,
 ): KubernetesObject | undefined {
   const decodedValue = decodeValue(value);
-  const json = "object" in decodedValue ? decodedValue.object : undefined;
-  const uid = textAt(json, "metadata", "uid");
+  const decodedObject = "object" in decodedValue ? decodedValue.object : undefined;
+  const uid = textAt(decodedObject, "metadata", "uid");
   const hasDefaultPrefix = keyText.startsWith(REGISTRY_PREFIX);
   const isUserStoredManifest = decodedValue.format === "json" && !hasDefaultPrefix && uid === undefined;
   if (knownPrefix === undefined && (decodedValue.format === "other" || isUserStoredManifest))
     return undefined;
-  const pathPattern = CLUSTER_SCOPED_PATH.test(keyText) ? CLUSTER_SCOPED_PATH : NAMESPACED_PATH;
+  const pathPattern = CLUSTER_SCOPED_KEY_PATTERN.test(keyText) ? CLUSTER_SCOPED_KEY_PATTERN : NAMESPACED_KEY_PATTERN;
   const prefix = knownPrefix ?? (hasDefaultPrefix ? REGISTRY_PREFIX : keyText.replace(pathPattern, ""));
   const registryKey = parseRegistryKey(keyText, prefix);
   if (registryKey === undefined) return undefined;
-  const path =
+  const resourcePath =
     registryKey.group === undefined ? registryKey.resource : `${registryKey.group}/${registryKey.resource}`;
   const isEncrypted = decodedValue.format === "encrypted";
-  const owners = ownersOf(registryKey, path, json);
+  const owners = ownersOf(registryKey, resourcePath, decodedObject);
   return {
     ...registryKey,
-    path,
+    path: resourcePath,
     isEncrypted,
     encryptionKey: isEncrypted ? decodedValue.keyName : undefined,
     uid,
     owners,
-    isBeingDeleted: textAt(json, "metadata", "deletionTimestamp") !== undefined,
+    isBeingDeleted: textAt(decodedObject, "metadata", "deletionTimestamp") !== undefined,
     isControllerManagedEndpoints:
-      path === "endpointslices"
+      resourcePath === "endpointslices"
         ? owners.length > 0
-        : path === "services/endpoints" && isControllerManaged(json),
-    volumeBinding: readVolumeBinding(path, json),
-    addresses: path === "services/specs" ? listServiceAddresses(valueAt(json, "spec")) : [],
+        : resourcePath === "services/endpoints" && isControllerManaged(decodedObject),
+    volumeBinding: readVolumeBinding(resourcePath, decodedObject),
+    addresses: resourcePath === "services/specs" ? listServiceAddresses(valueAt(decodedObject, "spec")) : [],
     isUnfinished:
-      path === "jobs"
-        ? !hasJobFinished(json)
-        : path === "pods" && (isEncrypted || isUnfinishedBatchPod(json)),
+      resourcePath === "jobs"
+        ? !hasJobFinished(decodedObject)
+        : resourcePath === "pods" && (isEncrypted || isUnfinishedBatchPod(decodedObject)),
   };
 }
 
 function ownersOf(
   { prefix, namespace: ownNamespace }: RegistryKey,
-  path: string,
-  json: Json | undefined,
+  resourcePath: string,
+  decodedObject: Json | undefined,
 ): ObjectOwner[] {
   const toObjectOwner = (reference: Json, apiVersion: string, kind: string): ObjectOwner => {
     const builtInResource = storedResourceOf(apiVersion, kind);
-    const resources = builtInResource
+    const possibleResources = builtInResource
       ? [builtInResource]
       : [`${apiVersion.split("/")[0]}/${pluralOf(kind)}`, pluralOf(kind)];
     const name = textAt(reference, "name") ?? "";
     const namespace = textAt(reference, "namespace") ?? ownNamespace;
-    const names = namespace === undefined ? [name] : [`${namespace}/${name}`, name];
+    const possibleNames = namespace === undefined ? [name] : [`${namespace}/${name}`, name];
     return {
       uid: textAt(reference, "uid"),
-      keys: resources.flatMap((resource) =>
-        names.map((qualifiedName) => `${prefix}${resource}/${qualifiedName}`),
+      keys: possibleResources.flatMap((resource) =>
+        possibleNames.map((qualifiedName) => `${prefix}${resource}/${qualifiedName}`),
       ),
       isBuiltIn: builtInResource !== undefined,
       isController: valueAt(reference, "controller") === true,
     };
   };
-  const volumeClaimRef = path === "persistentvolumes" ? valueAt(json, "spec", "claimRef") : undefined;
-  if (textAt(volumeClaimRef, "uid") && textAt(json, "spec", "persistentVolumeReclaimPolicy") !== "Retain")
+  const volumeClaimRef = resourcePath === "persistentvolumes" ? valueAt(decodedObject, "spec", "claimRef") : undefined;
+  if (textAt(volumeClaimRef, "uid") && textAt(decodedObject, "spec", "persistentVolumeReclaimPolicy") !== "Retain")
     return [toObjectOwner(volumeClaimRef!, "v1", "PersistentVolumeClaim")];
-  return listAt(json, "metadata", "ownerReferences").map((reference) =>
+  return listAt(decodedObject, "metadata", "ownerReferences").map((reference) =>
     toObjectOwner(reference, textAt(reference, "apiVersion") ?? "", textAt(reference, "kind") ?? ""),
   );
 }
@@ -170,17 +166,17 @@ function isControllerManaged(endpoints: Json | undefined): boolean {
   return (managedByLabel ?? triggerTimeAnnotation) !== undefined;
 }
 
-function readVolumeBinding(path: string, json: Json | undefined): string | undefined {
-  if (path === "persistentvolumes") return textAt(json, "spec", "claimRef", "uid");
-  return path === "persistentvolumeclaims" ? textAt(json, "spec", "volumeName") : undefined;
+function readVolumeBinding(resourcePath: string, decodedObject: Json | undefined): string | undefined {
+  if (resourcePath === "persistentvolumes") return textAt(decodedObject, "spec", "claimRef", "uid");
+  return resourcePath === "persistentvolumeclaims" ? textAt(decodedObject, "spec", "volumeName") : undefined;
 }
 
 function listServiceAddresses(spec: Json | undefined): string[] {
   const ips = new Set([valueAt(spec, "clusterIP"), ...listAt(spec, "clusterIPs")]);
-  const ports = listAt(spec, "ports").map((port) => valueAt(port, "nodePort"));
+  const nodePorts = listAt(spec, "ports").map((port) => valueAt(port, "nodePort"));
   return [
     ...[...ips].flatMap((ip) => (typeof ip === "string" && ip && ip !== "None" ? `cluster IP ${ip}` : [])),
-    ...[...new Set([...ports, valueAt(spec, "healthCheckNodePort")])].flatMap((port) =>
+    ...[...new Set([...nodePorts, valueAt(spec, "healthCheckNodePort")])].flatMap((port) =>
       typeof port === "number" && port > 0 ? `node port ${port}` : [],
     ),
   ];

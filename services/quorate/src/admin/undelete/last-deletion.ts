@@ -22,10 +22,7 @@ type Client = Pick<QuorateClient, "get" | "range" | "pages" | "deletedKeys">;
  * How many single-key reads run concurrently. The client library batches concurrent reads into one message.
  */
 const CONCURRENT_READS = 200;
-/**
- * The search for the most recent deletion first covers this many `revisions`. Each further attempt multiplies
- * the window by `factor`.
- */
+/** How far the search for the most recent deletion looks back. The first attempt covers the last `revisions` revisions. Each further attempt covers `factor` times as many. */
 const SEARCH_WINDOW = { revisions: 1000, factor: 16 };
 
 /**
@@ -40,7 +37,7 @@ export async function lastDeletion(
   afterRevision: number | undefined,
   client: Client,
 ): Promise<PastKeys> {
-  const { keys, lastRevision, compactRevision, more, searchedAfter } = await findDeletions(
+  const { keys, lastRevision, compactRevision, more: hasMoreDeletions, searchedAfter } = await findDeletions(
     range,
     afterRevision,
     client,
@@ -72,16 +69,16 @@ export async function lastDeletion(
     warnings.unshift(
       `Deletions up to revision ${searchedAfter} were not looked for. An earlier --rev adds them.`,
     );
-  const period = periodText(selectedDeletions);
-  if (period !== undefined) warnings.unshift(`Deleted ${period}.`);
-  const gaps: string[] = [];
-  if (more && earlierDeletionRevision === undefined)
-    gaps.push(
+  const deletionPeriodText = periodText(selectedDeletions);
+  if (deletionPeriodText !== undefined) warnings.unshift(`Deleted ${deletionPeriodText}.`);
+  const missingKeyMessages: string[] = [];
+  if (hasMoreDeletions && earlierDeletionRevision === undefined)
+    missingKeyMessages.push(
       "More keys were deleted than one call can bring back. Repeat it with a longer prefix for the rest.",
     );
   if (afterRevision !== undefined && afterRevision < compactRevision)
-    gaps.push(`The deletions between the revisions ${afterRevision} and ${compactRevision} are compacted.`);
-  async function* pages(): AsyncGenerator<KeyPage> {
+    missingKeyMessages.push(`The deletions between the revisions ${afterRevision} and ${compactRevision} are compacted.`);
+  async function* readKeyPages(): AsyncGenerator<KeyPage> {
     let compactedCount = selectedDeletions.length;
     yield { revision: cutoffRevision, keyValues: [] };
     for await (const keyValues of readValuesBeforeDeletion(selectedDeletions, client)) {
@@ -89,12 +86,12 @@ export async function lastDeletion(
       yield { revision: cutoffRevision, keyValues };
     }
     if (compactedCount > 0)
-      gaps.push(
+      missingKeyMessages.push(
         `${keyCountText(compactedCount)} can't come back, because the values were compacted. A backup may have them.`,
       );
   }
   const deletions = new Map(selectedDeletions.map((deleted) => [binaryString(deleted.key), deleted]));
-  return { source: "history", pages: pages(), warnings, gaps, deletions };
+  return { source: "history", pages: readKeyPages(), warnings, gaps: missingKeyMessages, deletions };
 }
 
 /**
@@ -108,10 +105,10 @@ async function findDeletions(
 ): Promise<DeletedKeys & { readonly searchedAfter: number }> {
   const { revision } = await currentHeader({ range }, client);
   for (let windowRevisions = SEARCH_WINDOW.revisions; ; windowRevisions *= SEARCH_WINDOW.factor) {
-    const after = afterRevision ?? (2 * windowRevisions > revision ? 0 : revision - windowRevisions);
-    const result = await client.deletedKeys(range, { ...DELETION_SEARCH_OPTIONS, times: true, after });
-    const isLastWindow = afterRevision !== undefined || after === 0 || result.compactRevision > 0;
-    if (isLastWindow || result.lastRevision > 0) return { ...result, searchedAfter: after };
+    const searchStartRevision = afterRevision ?? (2 * windowRevisions > revision ? 0 : revision - windowRevisions);
+    const result = await client.deletedKeys(range, { ...DELETION_SEARCH_OPTIONS, times: true, after: searchStartRevision });
+    const isLastWindow = afterRevision !== undefined || searchStartRevision === 0 || result.compactRevision > 0;
+    if (isLastWindow || result.lastRevision > 0) return { ...result, searchedAfter: searchStartRevision };
   }
 }
 
@@ -123,14 +120,14 @@ async function* readValuesBeforeDeletion(
   client: Client,
 ): AsyncGenerator<KeyPage["keyValues"]> {
   const keysToReadSingly: DeletedKey[] = [];
-  for (const [deletedAt, deletedTogether] of Map.groupBy(selectedDeletions, (deleted) => deleted.revision)) {
-    const revision = deletedAt - 1;
-    const range = await findCoveringRange(deletedTogether, revision, client);
+  for (const [deletionRevision, keysDeletedTogether] of Map.groupBy(selectedDeletions, (deleted) => deleted.revision)) {
+    const revision = deletionRevision - 1;
+    const range = await findCoveringRange(keysDeletedTogether, revision, client);
     if (range === undefined) {
-      pushAll(keysToReadSingly, deletedTogether);
+      pushAll(keysToReadSingly, keysDeletedTogether);
       continue;
     }
-    const deletedKeys = new Set(deletedTogether.map(({ key }) => binaryString(key)));
+    const deletedKeys = new Set(keysDeletedTogether.map(({ key }) => binaryString(key)));
     for await (const { keyValues } of client.pages(range, { revision, timeoutMs: CALL_TIMEOUT_MS }))
       yield keyValues.filter(({ key }) => deletedKeys.has(binaryString(key)));
   }

@@ -21,13 +21,15 @@ import {
 } from "@quorate/kubernetes";
 import { Writer } from "protobufjs/minimal";
 
+/** The length of the marker with which every protobuf value of Kubernetes begins. */
 const MAGIC_PREFIX_LENGTH = "k8s\0".length;
 /**
- * Field numbers in Kubernetes' protobuf encoding: `object` is a field of the envelope, `metadata` a field of
+ * Field numbers in Kubernetes' protobuf encoding: `object` is a field of the wrapper message (`runtime.Unknown`), `metadata` a field of
  * every object, and `generation` a field of the metadata.
  */
 const FIELD_NUMBER = { object: 2, metadata: 1, generation: 7 };
-const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]/g;
+/** Matches the tokens that give JSON text its structure: strings, brackets, braces, commas and colons. */
+const JSON_TOKEN_PATTERN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]/g;
 
 /**
  * Returns true if both values are Kubernetes objects that differ only in `status`, or in metadata that the
@@ -44,10 +46,10 @@ export function differOnlyInStatus(a: Uint8Array, b: Uint8Array): boolean {
       resourceVersion: null,
     },
   });
-  const first = decodeObject(a);
-  const second = first && decodeObject(b);
+  const objectA = decodeObject(a);
+  const objectB = objectA && decodeObject(b);
   return (
-    first !== undefined && second !== undefined && equalJson(withoutStatus(first), withoutStatus(second))
+    objectA !== undefined && objectB !== undefined && equalJson(withoutStatus(objectA), withoutStatus(objectB))
   );
 }
 
@@ -56,22 +58,22 @@ export function differOnlyInStatus(a: Uint8Array, b: Uint8Array): boolean {
  * if either value is encrypted, or if their formats don't allow the splice.
  */
 export function withLiveStatus(past: Uint8Array, live: Uint8Array): Uint8Array | undefined {
-  const old = decodeValue(past);
-  const current = decodeValue(live);
-  if (old.format === "encrypted" || current.format === "encrypted") return undefined;
-  if (old.format === "other" || current.format === "other") return past;
-  const apiVersion = textAt(current.object, "apiVersion")!;
-  const hasSameFormat = old.format === current.format && textAt(old.object, "apiVersion") === apiVersion;
-  const generation = Number(valueAt(current.object, "metadata", "generation") ?? 0);
-  if (hasSameFormat && old.format === "json")
+  const decodedPast = decodeValue(past);
+  const decodedLive = decodeValue(live);
+  if (decodedPast.format === "encrypted" || decodedLive.format === "encrypted") return undefined;
+  if (decodedPast.format === "other" || decodedLive.format === "other") return past;
+  const apiVersion = textAt(decodedLive.object, "apiVersion")!;
+  const hasSameFormat = decodedPast.format === decodedLive.format && textAt(decodedPast.object, "apiVersion") === apiVersion;
+  const generation = Number(valueAt(decodedLive.object, "metadata", "generation") ?? 0);
+  if (hasSameFormat && decodedPast.format === "json")
     return spliceJson(decodeUtf8(past), decodeUtf8(live), generation);
-  const statusFieldNumber = fieldNumberOf(apiVersion, textAt(current.object, "kind")!, "status");
+  const statusFieldNumber = fieldNumberOf(apiVersion, textAt(decodedLive.object, "kind")!, "status");
   // If the schema doesn't know the object's kind, the decoder names fields by number (`#1`). Any such field
   // may be the status.
-  const hasUnknownFields = Object.keys(current.object).some((name) => name.startsWith("#"));
-  if (hasSameFormat && old.format === "protobuf" && (statusFieldNumber !== undefined || !hasUnknownFields))
+  const hasUnknownFields = Object.keys(decodedLive.object).some((name) => name.startsWith("#"));
+  if (hasSameFormat && decodedPast.format === "protobuf" && (statusFieldNumber !== undefined || !hasUnknownFields))
     return spliceProtobuf(past, live, statusFieldNumber, generation);
-  const hasSameStatus = equalJson(old.object["status"] ?? null, current.object["status"] ?? null);
+  const hasSameStatus = equalJson(decodedPast.object["status"] ?? null, decodedLive.object["status"] ?? null);
   return hasSameStatus && !hasUnknownFields ? past : undefined;
 }
 
@@ -87,21 +89,21 @@ function spliceProtobuf(
   statusFieldNumber: number | undefined,
   generation: number,
 ): Uint8Array {
-  const envelope = past.subarray(MAGIC_PREFIX_LENGTH);
+  const wrapperMessage = past.subarray(MAGIC_PREFIX_LENGTH);
   const liveObject = findFieldBytes(live.subarray(MAGIC_PREFIX_LENGTH), FIELD_NUMBER.object)!;
-  let object = findFieldBytes(envelope, FIELD_NUMBER.object)!;
+  let objectBytes = findFieldBytes(wrapperMessage, FIELD_NUMBER.object)!;
   if (statusFieldNumber !== undefined)
-    object = withField(object, statusFieldNumber, findFieldBytes(liveObject, statusFieldNumber));
-  const metadata = findFieldBytes(object, FIELD_NUMBER.metadata);
+    objectBytes = withField(objectBytes, statusFieldNumber, findFieldBytes(liveObject, statusFieldNumber));
+  const metadata = findFieldBytes(objectBytes, FIELD_NUMBER.metadata);
   if (generation > 0 && metadata !== undefined)
-    object = withField(
-      object,
+    objectBytes = withField(
+      objectBytes,
       FIELD_NUMBER.metadata,
       withField(metadata, FIELD_NUMBER.generation, generation + 1),
     );
   return concatBytes([
     past.subarray(0, MAGIC_PREFIX_LENGTH),
-    withField(envelope, FIELD_NUMBER.object, object),
+    withField(wrapperMessage, FIELD_NUMBER.object, objectBytes),
   ]);
 }
 
@@ -127,16 +129,16 @@ function withField(
 }
 
 function spliceJson(past: string, live: string, generation: number): Uint8Array {
-  let object = withProperty(past, "status", splitProperties(live).get('"status"'));
-  const metadata = splitProperties(object).get('"metadata"');
+  let objectText = withProperty(past, "status", splitProperties(live).get('"status"'));
+  const metadata = splitProperties(objectText).get('"metadata"');
   if (generation > 0 && metadata !== undefined)
-    object = withProperty(object, "metadata", withProperty(metadata, "generation", `${generation + 1}`));
-  return utf8(object);
+    objectText = withProperty(objectText, "metadata", withProperty(metadata, "generation", `${generation + 1}`));
+  return utf8(objectText);
 }
 
 /** Replaces, adds or removes one property of a JSON object. All others keep their text and their order. */
-function withProperty(object: string, name: string, value: string | undefined): string {
-  const properties = splitProperties(object);
+function withProperty(objectText: string, name: string, value: string | undefined): string {
+  const properties = splitProperties(objectText);
   if (value === undefined) properties.delete(`"${name}"`);
   else properties.set(`"${name}"`, value);
   return `{${[...properties].map((property) => property.join(":")).join(",")}}`;
@@ -146,17 +148,17 @@ function withProperty(object: string, name: string, value: string | undefined): 
  * Splits the text of a valid JSON object into a map from each quoted property name to the raw text of its
  * value.
  */
-function splitProperties(object: string): Map<string, string> {
+function splitProperties(objectText: string): Map<string, string> {
   const properties = new Map<string, string>();
   let depth = 0;
-  let name: string | undefined;
+  let currentPropertyName: string | undefined;
   let valueStart = 0;
-  for (const { 0: token, index } of object.matchAll(JSON_TOKEN)) {
-    if (depth === 1 && token.startsWith('"')) name ??= token;
+  for (const { 0: token, index } of objectText.matchAll(JSON_TOKEN_PATTERN)) {
+    if (depth === 1 && token.startsWith('"')) currentPropertyName ??= token;
     if (depth === 1 && token === ":") valueStart = index + 1;
-    if (depth === 1 && name !== undefined && (token === "," || token === "}")) {
-      properties.set(name, object.slice(valueStart, index));
-      name = undefined;
+    if (depth === 1 && currentPropertyName !== undefined && (token === "," || token === "}")) {
+      properties.set(currentPropertyName, objectText.slice(valueStart, index));
+      currentPropertyName = undefined;
     }
     if (token === "{" || token === "[") depth += 1;
     if (token === "}" || token === "]") depth -= 1;

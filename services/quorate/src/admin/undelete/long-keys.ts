@@ -16,18 +16,18 @@ export async function requireWritableKeys(
   keyValues: readonly KeyValue[],
   client: Pick<QuorateClient, "txn">,
 ): Promise<void> {
-  let longest: KeyValue | undefined;
+  let longestKeyValue: KeyValue | undefined;
   for (const keyValue of keyValues)
-    if (keyValue.key.length > (longest?.key.length ?? ALWAYS_ACCEPTED_KEY_BYTES)) longest = keyValue;
-  if (longest === undefined) return;
+    if (keyValue.key.length > (longestKeyValue?.key.length ?? ALWAYS_ACCEPTED_KEY_BYTES)) longestKeyValue = keyValue;
+  if (longestKeyValue === undefined) return;
   try {
-    await client.txn().else(operation.put(longest.key, "")).commit();
+    await client.txn().else(operation.put(longestKeyValue.key, "")).commit();
   } catch (cause) {
     if (!(cause instanceof QuorateError) || cause.failure !== "key-too-large") throw cause;
-    const quotedKeyStart = JSON.stringify(longest.keyText.slice(0, SHOWN_KEY_CHARACTERS));
+    const quotedKeyStart = JSON.stringify(longestKeyValue.keyText.slice(0, SHOWN_KEY_CHARACTERS));
     throw new CommandError(
       [
-        `The key that begins with ${quotedKeyStart} has ${longest.key.length} bytes, which the cluster refuses: ${cause.message}`,
+        `The key that begins with ${quotedKeyStart} has ${longestKeyValue.key.length} bytes, which the cluster refuses: ${cause.message}`,
         "Nothing was changed. Choose a range without this key, or restore a backup, which keeps keys of any length.",
       ],
       1,

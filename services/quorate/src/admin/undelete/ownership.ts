@@ -1,14 +1,9 @@
 /**
- * Applies the undo rules that depend on the owners of a Kubernetes object.
+ * Decides which Kubernetes objects `quorate undelete` must skip because of their owners.
  *
- * Kubernetes deletes an object when none of the owners that it references by UID exists. Restoring such an
- * orphan is merely useless if the object is missing now. But if the object exists and a new owner has adopted
- * it, restoring its old owner references would get it deleted.
+ * Kubernetes deletes an object when none of the owners that it references by UID exists. If such an orphan is missing now, restoring it is merely useless. But it may exist, and a new owner may have adopted it. Restoring its old owner references would then get it deleted.
  *
- * Some objects are created on demand by their controller, and a restored copy would only compete with the
- * controller's replacement. Such objects are restored only together with their controller. Pods and
- * EndpointSlices are restored only if their namespace is missing too, because in an existing namespace the
- * controller replaces them first.
+ * A controller creates some objects on demand, and a restored copy would only compete with the controller's replacement. Such objects are restored only together with their controller. Pods and EndpointSlices are restored only if their namespace is missing too, because in an existing namespace the controller replaces them first.
  */
 import type { KeyValue } from "@quorate/client";
 import { kubernetesObjectOf, type KubernetesObject, type ObjectOwner } from "./kubernetes-objects";
@@ -17,17 +12,13 @@ import { isWrite, type UndoAction, type UndoStep } from "./undo-step";
 const SHORT_LIVED_RESOURCES = ["pods", "endpointslices"];
 const RESOURCES_CREATED_ON_DEMAND = [...SHORT_LIVED_RESOURCES, "jobs", "replicasets", "controllerrevisions"];
 
-/**
- * What is known about the owners (of restored Kubernetes objects) that are not themselves part of the undo
- * plan.
- */
+/** What is known about Kubernetes objects that own a restored object, but are not being restored themselves. */
 export interface OtherOwners {
-  /**
-   * The current values of the keys from {@link otherOwnerKeys}. Keys that the user may not read are left out.
-   */
+  /** The current version of each key under which such an owner may be stored, or `undefined` if the key doesn't exist. Keys that the user may not read are left out. */
   readonly live: ReadonlyMap<string, KeyValue | undefined>;
-  /** The keys that still have their old values, even if an earlier undo has given them new revisions. */
+  /** The keys that were deleted and have already been brought back with their old values, for example by an earlier undo. Their revisions are new, but they hold the same objects. */
   readonly restored: ReadonlySet<string>;
+  /** The revision to which the undo goes back. */
   readonly pastRevision: number;
 }
 
@@ -36,17 +27,14 @@ export interface OtherOwners {
  */
 export function ownerFinder(steps: readonly UndoStep[]): (owner: ObjectOwner) => UndoStep | undefined {
   const objectSteps = steps.filter(({ object }) => object !== undefined);
-  const byKey = new Map(objectSteps.map((step) => [step.past.keyText, step]));
-  const byUid = new Map(
+  const stepByKey = new Map(objectSteps.map((step) => [step.past.keyText, step]));
+  const stepByUid = new Map(
     objectSteps.filter(({ object }) => object!.uid).map((step) => [step.object!.uid, step]),
   );
-  return ({ uid, keys }) => byUid.get(uid) ?? keys.map((key) => byKey.get(key)).find(Boolean);
+  return ({ uid, keys }) => stepByUid.get(uid) ?? keys.map((key) => stepByKey.get(key)).find(Boolean);
 }
 
-/**
- * Returns the possible keys of those owners that the written objects refer to, but that have no undo step of
- * their own.
- */
+/** Finds the owners that the restored Kubernetes objects refer to, but that are not being restored themselves. Returns all keys under which these owners may be stored. */
 export function otherOwnerKeys(steps: readonly UndoStep[]): Set<string> {
   const findOwnerStep = ownerFinder(steps);
   const owners = steps.filter(isWrite).flatMap(({ object }) => object?.owners ?? []);
@@ -58,22 +46,19 @@ export function otherOwnerKeys(steps: readonly UndoStep[]): Set<string> {
  * create objects in a namespace until the namespace exists.
  */
 export function missingNamespaces(steps: readonly UndoStep[]): Set<string | undefined> {
-  const created = steps.filter(({ action, object }) => action === "create" && object?.path === "namespaces");
-  return new Set(created.map(({ object }) => object!.name));
+  const namespaceCreateSteps = steps.filter(({ action, object }) => action === "create" && object?.path === "namespaces");
+  return new Set(namespaceCreateSteps.map(({ object }) => object!.name));
 }
 
-/**
- * Returns the undo steps, with their action changed to a skip for objects that a controller manages or that
- * would lose their owner.
- */
+/** Returns the undo steps, adjusted for Kubernetes ownership. An object that a controller recreates by itself gets the action "managed". An object whose owner would be missing gets the action "orphan". Both actions skip the object. */
 export function withOwnership(steps: readonly UndoStep[], otherOwners: OtherOwners): UndoStep[] {
   const objectSteps = steps.filter(({ object }) => object !== undefined);
   const findOwnerStep = ownerFinder(objectSteps);
   const missingNamespaceNames = missingNamespaces(objectSteps);
   const skipActions = new Map<UndoStep, UndoAction>();
-  const isWritten = (step: UndoStep): boolean => isWrite(step) && !skipActions.has(step);
+  const willBeWritten = (step: UndoStep): boolean => isWrite(step) && !skipActions.has(step);
   const staysDeleted = (step: UndoStep): boolean =>
-    !isWritten(step) && (step.live === undefined || step.isRecreated === true);
+    !willBeWritten(step) && (step.live === undefined || step.isRecreated === true);
 
   /** Returns whether an owner exists after the undo, or `undefined` if that is unknown. */
   const ownerWillExist = (owner: ObjectOwner, { prefix }: KubernetesObject): boolean | undefined => {
@@ -90,7 +75,7 @@ export function withOwnership(steps: readonly UndoStep[], otherOwners: OtherOwne
       undefined
     );
   };
-  const isManaged = ({ live, object }: UndoStep): boolean => {
+  const isLeftToController = ({ live, object }: UndoStep): boolean => {
     const { path, owners, namespace, isUnfinished } = object!;
     const controller = owners.find(({ isController }) => isController);
     if (live !== undefined || controller === undefined || !RESOURCES_CREATED_ON_DEMAND.includes(path))
@@ -101,7 +86,7 @@ export function withOwnership(steps: readonly UndoStep[], otherOwners: OtherOwne
     // although the namespace is still missing.
     const controllerStep = findOwnerStep(controller);
     if (missingNamespaceNames.has(namespace)) return ownerWillExist(controller, object!) === false;
-    return controllerStep === undefined || controllerStep.live !== undefined || !isWritten(controllerStep);
+    return controllerStep === undefined || controllerStep.live !== undefined || !willBeWritten(controllerStep);
   };
   const isOrphan = ({ action, object, liveObject }: UndoStep): boolean => {
     const ownerExistence = object!.owners.map((owner) => ownerWillExist(owner, object!));
@@ -123,9 +108,9 @@ export function withOwnership(steps: readonly UndoStep[], otherOwners: OtherOwne
     const mayLackOwner = objectSteps.some((step) => staysDeleted(step) && mayBeOwner(step));
     for (const step of objectSteps) {
       if (skipActions.has(step) || !(isWrite(step) || step.action === "rerun")) continue;
-      const risksLiveObject = mayLackOwner && step.object!.isEncrypted && step.live && step.isForced !== true;
-      if (isManaged(step)) skipActions.set(step, "managed");
-      else if (isWrite(step) && (risksLiveObject || isOrphan(step))) skipActions.set(step, "orphan");
+      const mayOrphanLiveObject = mayLackOwner && step.object!.isEncrypted && step.live && step.isForced !== true;
+      if (isLeftToController(step)) skipActions.set(step, "managed");
+      else if (isWrite(step) && (mayOrphanLiveObject || isOrphan(step))) skipActions.set(step, "orphan");
     }
   }
   return steps.map((step) => (skipActions.has(step) ? { ...step, action: skipActions.get(step)! } : step));

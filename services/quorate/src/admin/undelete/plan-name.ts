@@ -1,8 +1,7 @@
 /**
- * A dry run prints a name for its undo plan, which the user passes to `--plan`. The name contains the
- * revision to go back to and the revision at which the plan was made, because the history forgets the times
- * of old revisions. The name also contains a checksum of the request and the cluster. If `--as-of` was an age
- * such as 10m, the name contains the absolute time that the age stood for.
+ * The facts that the name of an undo plan encodes. A dry run of `quorate undelete` prints this name, and the user passes it to `--plan` to carry the plan out.
+ *
+ * The name contains the revision to go back to, and the revision at which the plan was made. It needs both, because the cluster forgets the times of old revisions. The name also contains a checksum of the request and the cluster id. If `--as-of` was an age such as 10m, the name contains the absolute time that the age stood for.
  */
 import { crc32, utf8 } from "@quorate/base";
 import type { KeyRange } from "@quorate/client";
@@ -12,12 +11,11 @@ import type { PastKeys } from "../past/past-keys";
 
 export interface PlanIdentity {
   readonly source: PastKeys["source"];
+  /** The revision to which the keys go back. */
   readonly pastRevision: number;
+  /** The cluster's revision when the plan was made. */
   readonly plannedAt: number;
-  /**
-   * True for a plan that nobody reviewed in a dry run, and that therefore skips keys whose old value is
-   * uncertain. The plan must still skip those keys when it is resumed after an interruption.
-   */
+  /** True if the plan was carried out without a dry run, so that nobody reviewed it. Such a plan skips each key whose value at the `--as-of` time is uncertain. It must skip the same keys when it is resumed after an interruption. */
   readonly isUnreviewed: boolean;
 }
 
@@ -28,7 +26,9 @@ export interface UndoPlanRequest {
   readonly range: KeyRange;
   readonly namespace: string | undefined;
   readonly moment: Moment;
+  /** The key prefixes given with `--replace`. */
   readonly replaced: readonly string[];
+  /** The key prefixes given with `--rerun`. */
   readonly rerun: readonly string[];
   readonly clusterId: bigint;
 }
@@ -49,11 +49,11 @@ export function planName(
  * If `moment` is an age such as 10m, replaces its time with the absolute time that is recorded in the plan's
  * name. So the age means the same time as when the plan was shown.
  *
- * @throws {CommandError} `name` isn't the name of a plan.
+ * @throws {CommandError} `planName` isn't the name of a plan.
  */
-export function pinnedMoment(moment: Moment, name: string | undefined): Moment {
-  const time = name === undefined ? undefined : planNameParts(name)["time"];
-  return "age" in moment && time !== undefined ? { ...moment, time: Number(time) } : moment;
+export function pinnedMoment(moment: Moment, planName: string | undefined): Moment {
+  const recordedTime = planName === undefined ? undefined : planNameParts(planName)["time"];
+  return "age" in moment && recordedTime !== undefined ? { ...moment, time: Number(recordedTime) } : moment;
 }
 
 /**
@@ -83,7 +83,7 @@ function planNameParts(name: string): Readonly<Record<string, string | undefined
 }
 
 function checksumOf({ range, namespace, moment, replaced, rerun, clusterId }: UndoPlanRequest): string {
-  const fields = [
+  const checksumInputs = [
     [...range.start],
     range.end && [...range.end],
     namespace,
@@ -92,5 +92,5 @@ function checksumOf({ range, namespace, moment, replaced, rerun, clusterId }: Un
     ...rerun.map((keyPrefix) => [keyPrefix]),
     `${clusterId}`,
   ];
-  return (crc32(utf8(JSON.stringify(fields))) & 0xffff).toString(16).padStart(4, "0");
+  return (crc32(utf8(JSON.stringify(checksumInputs))) & 0xffff).toString(16).padStart(4, "0");
 }

@@ -63,10 +63,7 @@ export interface DetailedUndoPlan extends UndoPlan {
   readonly unmatchedPrefixes: readonly string[];
 }
 
-/**
- * The size limits of one undo. They are needed because the keys stay in memory until they are written, and
- * the values stay in a {@link ValueSpool}.
- */
+/** The size limits of one undo. They are needed because nothing is written until the whole plan is made. Until then the keys stay in memory, and the values stay in memory or in a temporary file ({@link ValueSpool}). */
 export const UNDO_LIMITS = { keys: 100_000, bytes: 512 * 1024 * 1024 };
 export const DELETION_SEARCH_OPTIONS = { limit: UNDO_LIMITS.keys, timeoutMs: 300_000, keysOnly: true };
 
@@ -78,26 +75,26 @@ type Client = Pick<QuorateClient, "get" | "range" | "pages" | "timeToLive" | "de
  * @throws {CommandError} Too many keys differ.
  */
 export async function readPlan(
-  past: PastKeys,
+  pastKeys: PastKeys,
   request: PlanReadRequest,
   client: Client,
-  spool: ValueSpool,
+  valueSpool: ValueSpool,
 ): Promise<DetailedUndoPlan> {
   const { selection, earlierPlanRevision, onlyMissing } = request;
   const steps: UndoStep[] = [];
   const alreadyWrittenSteps: UndoStep[] = [];
-  const earlierRestoredKeys = new Set<string>();
-  const counts = { unchanged: 0, existing: 0, bytes: 0 };
-  // The byte limit doesn't apply when the most recent deletion is undone, because the search of the history
-  // has already limited the number of keys.
+  const alreadyRestoredKeys = new Set<string>();
+  const totals = { unchanged: 0, existing: 0, bytes: 0 };
+  // `pastKeys.deletions` is set if the undo restores deleted keys from the cluster's history. The byte limit doesn't apply then, because the search for the deletions has already limited the number of keys.
   const exceedsUndoLimits = (): boolean =>
-    steps.length > UNDO_LIMITS.keys || (counts.bytes > UNDO_LIMITS.bytes && !past.deletions);
+    steps.length > UNDO_LIMITS.keys || (totals.bytes > UNDO_LIMITS.bytes && !pastKeys.deletions);
   let unmatchedPrefixes = [...request.replaced, ...request.rerun];
   let pastRevision = 0;
+  /** The last revision that may be older than the time given with `--as-of`. */
   let latestCandidateRevision = 0;
   let liveRevision = 0;
   let keysDeletedAfterPlan: ReadonlySet<string> | undefined;
-  for await (const page of past.pages) {
+  for await (const page of pastKeys.pages) {
     // Read the cluster's current revision only after the first page of old keys has arrived. A page from a
     // backup may take so long that a revision read earlier would have been compacted by then.
     if (liveRevision === 0) {
@@ -119,52 +116,52 @@ export async function readPlan(
       plannedAt: earlierPlanRevision ?? liveRevision,
       latestCandidateRevision: latestCandidateRevision > pastRevision ? latestCandidateRevision : undefined,
     };
-    const reads = page.keyValues.map(async (pastKeyValue): Promise<KeyVersions> => ({
+    const pendingKeyVersions = page.keyValues.map(async (pastKeyValue): Promise<KeyVersions> => ({
       ...revisionBounds,
-      ...(past.deletions
+      ...(pastKeys.deletions
         ? { live: undefined }
         : await readLiveVersions(pastKeyValue, liveRevision, revisionBounds.plannedAt, request, client)),
       past: pastKeyValue,
       wasDeletedAfterPlan: keysDeletedAfterPlan?.has(binaryString(pastKeyValue.key)) === true,
     }));
-    for (const versions of await Promise.all(reads)) {
+    for (const versions of await Promise.all(pendingKeyVersions)) {
       const step = stepFor(versions, request);
       unmatchedPrefixes = unmatchedPrefixes.filter(
         (keyPrefix) => !versions.past.keyText.startsWith(keyPrefix),
       );
-      if (versions.live !== undefined) counts.existing += 1;
+      if (versions.live !== undefined) totals.existing += 1;
       const spooledStep = step && {
         ...step,
-        past: spool.store(step.past),
-        live: step.live && spool.store(step.live),
+        past: valueSpool.store(step.past),
+        live: step.live && valueSpool.store(step.live),
       };
       if (spooledStep !== undefined && spooledStep.writtenAtRevision === undefined) {
         steps.push(spooledStep);
-        counts.bytes += versions.past.value.length;
+        totals.bytes += versions.past.value.length;
         continue;
       }
       if (spooledStep !== undefined) alreadyWrittenSteps.push(spooledStep);
-      counts.unchanged += 1;
+      totals.unchanged += 1;
       if (versions.live!.createRevision > pastRevision && !onlyMissing)
-        earlierRestoredKeys.add(versions.past.keyText);
+        alreadyRestoredKeys.add(versions.past.keyText);
     }
     if (!exceedsUndoLimits()) continue;
     if (!onlyMissing)
       throw new CommandError(
         "More than 100,000 keys or 512 MiB differ. Nothing was changed. Put them back in parts, with longer prefixes.",
       );
-    past.gaps.push("More keys are missing than one call can bring back. Repeat it for the rest.");
+    pastKeys.gaps.push("More keys are missing than one call can bring back. Repeat it for the rest.");
     break;
   }
   steps.sort((a, b) => compareBytes(a.past.key, b.past.key));
   const newerKeyCount = onlyMissing
     ? 0
-    : (await countKeys(selection, liveRevision, client)) - counts.existing;
+    : (await countKeys(selection, liveRevision, client)) - totals.existing;
   const undoContext = {
     ...(await readUndoContext(steps, client)),
-    provenSteps: await findProvenSteps(steps, past, latestCandidateRevision),
-    deletedCronJobs: await deletedCronJobs(steps, pastRevision, client),
-    restored: earlierRestoredKeys,
+    provenSteps: await findProvenSteps(steps, pastKeys, latestCandidateRevision),
+    deletedCronJobs: await readDeletedCronJobs(steps, pastRevision, client),
+    restored: alreadyRestoredKeys,
     pastRevision,
   };
   return {
@@ -176,7 +173,7 @@ export async function readPlan(
       liveRevision,
       ...alreadyWrittenSteps.map(({ writtenAtRevision }) => writtenAtRevision! - 1),
     ]),
-    unchangedKeyCount: counts.unchanged,
+    unchangedKeyCount: totals.unchanged,
     newerKeyCount,
     areLaterDeletionsUnknown: earlierPlanRevision !== undefined && keysDeletedAfterPlan === undefined,
     alreadyWrittenSteps,
@@ -184,20 +181,17 @@ export async function readPlan(
   };
 }
 
-/**
- * Reads the current version of a key. For a Kubernetes object that was recreated, or that has changed since
- * the plan was made, also reads the version at its creation or at the plan's revision.
- */
+/** Reads the current version of a key. For a Kubernetes object, up to two more versions are read. `first` is the version at the key's creation, if the key was deleted and created again. `planned` is the version at the plan's revision, if the key has changed since. */
 async function readLiveVersions(
   past: KeyValue,
   liveRevision: number,
-  plannedAt: number,
+  planRevision: number,
   { kubernetesPrefix, onlyMissing }: UndoRequest,
   client: Client,
 ): Promise<Pick<KeyVersions, "live" | "first" | "planned">> {
   const live = await withRetries((options) => client.get(past.key, { ...options, revision: liveRevision }));
   if (live === undefined || onlyMissing) return { live };
-  const hasChangedSincePlan = live.modRevision > plannedAt;
+  const hasChangedSincePlan = live.modRevision > planRevision;
   const isRecreated = live.createRevision !== past.createRevision;
   if (!(hasChangedSincePlan || isRecreated) || kubernetesObjectOf(past, kubernetesPrefix) === undefined)
     return { live };
@@ -205,7 +199,7 @@ async function readLiveVersions(
   return {
     live,
     first: firstVersion,
-    planned: hasChangedSincePlan ? await versionAt(past.key, plannedAt, client) : undefined,
+    planned: hasChangedSincePlan ? await versionAt(past.key, planRevision, client) : undefined,
   };
 }
 
@@ -230,29 +224,29 @@ async function readUndoContext(
   });
   const objects = steps.filter(isWrite).flatMap(({ object }) => object ?? []);
   const usedEncryptionKeys = new Set<string>();
-  for (const [keyUsageId, [object]] of Map.groupBy(objects, encryptionKeyUsageId)) {
-    if (keyUsageId === undefined) continue;
-    const objectsUsingKey = await ignoreErrorCode(
+  for (const [resourceAndEncryptionKey, [object]] of Map.groupBy(objects, encryptionKeyUsageId)) {
+    if (resourceAndEncryptionKey === undefined) continue;
+    const objectsUsingEncryptionKey = await ignoreErrorCode(
       "PERMISSION_DENIED",
-      findLiveObjects(object!, client, (other) => encryptionKeyUsageId(other) === keyUsageId, 1),
+      findLiveObjects(object!, client, (other) => encryptionKeyUsageId(other) === resourceAndEncryptionKey, 1),
     );
-    if (objectsUsingKey?.length === 1) usedEncryptionKeys.add(keyUsageId);
+    if (objectsUsingEncryptionKey?.length === 1) usedEncryptionKeys.add(resourceAndEncryptionKey);
   }
-  const service = objects.find(({ path }) => path === "services/specs");
-  const services = service
+  const firstWrittenService = objects.find(({ path }) => path === "services/specs");
+  const liveServices = firstWrittenService
     ? await ignoreErrorCode(
         "PERMISSION_DENIED",
-        findLiveObjects(service, client, () => true),
+        findLiveObjects(firstWrittenService, client, () => true),
       )
     : [];
-  return { live: liveOwners, usedEncryptionKeys, services, endedLeases: await endedLeases(steps, client) };
+  return { live: liveOwners, usedEncryptionKeys, services: liveServices, endedLeases: await endedLeases(steps, client) };
 }
 
 /**
  * Returns the values that deleted CronJobs had when they were deleted, by key. Reads the history only if
  * restoring a deleted CronJob might repeat a run.
  */
-async function deletedCronJobs(
+async function readDeletedCronJobs(
   steps: readonly UndoStep[],
   afterRevision: number,
   client: Client,
@@ -299,19 +293,19 @@ export async function endedLeases(
   steps: readonly UndoStep[],
   client: Pick<Client, "timeToLive">,
 ): Promise<Set<bigint>> {
-  const leases = new Set(steps.filter(isWrite).map(({ past }) => past.lease));
-  leases.delete(0n);
+  const leaseIds = new Set(steps.filter(isWrite).map(({ past }) => past.lease));
+  leaseIds.delete(0n);
   const endedLeaseIds = new Set<bigint>();
-  await forEachConcurrently(leases, async (lease) => {
+  await forEachConcurrently(leaseIds, async (lease) => {
     if ((await client.timeToLive(lease)) === undefined) endedLeaseIds.add(lease);
   });
   return endedLeaseIds;
 }
 
 /**
- * A step is uncertain if its key might have had a newer value at the time given with `--as-of`. Returns the
- * uncertain steps for which this can be ruled out: the key still had its old value at
- * `latestCandidateRevision`, the last revision that may be older than that time.
+ * Finds the uncertain undo steps whose old value turns out to be right.
+ *
+ * A step is uncertain if the `--as-of` time doesn't map to an exact revision, so that the key may already have had a newer value at that time. The doubt is removed if the key still had its old value at `latestCandidateRevision`, the last revision that may be older than that time.
  */
 async function findProvenSteps(
   steps: readonly UndoStep[],
@@ -321,19 +315,19 @@ async function findProvenSteps(
   const uncertainSteps = steps.filter(
     ({ isUncertain, live }) => isUncertain === true && live!.modRevision > latestCandidateRevision,
   );
-  const byKey = new Map(uncertainSteps.map((step) => [binaryString(step.past.key), step]));
-  const proven = new Set<UndoStep>();
-  if (uncertainSteps.length === 0 || past.pagesAt === undefined) return proven;
+  const stepByKey = new Map(uncertainSteps.map((step) => [binaryString(step.past.key), step]));
+  const provenSteps = new Set<UndoStep>();
+  if (uncertainSteps.length === 0 || past.pagesAt === undefined) return provenSteps;
   try {
     for await (const { keyValues } of await past.pagesAt(latestCandidateRevision))
       for (const { key, modRevision } of keyValues) {
-        const step = byKey.get(binaryString(key));
-        if (step?.past.modRevision === modRevision) proven.add(step);
+        const step = stepByKey.get(binaryString(key));
+        if (step?.past.modRevision === modRevision) provenSteps.add(step);
       }
   } catch (error) {
     if (!(error instanceof CommandError)) throw error; // neither the history nor a backup has that revision
   }
-  return proven;
+  return provenSteps;
 }
 
 /**

@@ -48,13 +48,13 @@ export async function checkResult(
     textLine(`Waiting ${CONTROLLER_WAIT_MS / 1000} s to see whether Kubernetes keeps them ...`),
   );
   await pause(CONTROLLER_WAIT_MS);
-  const losses: string[] = [];
+  const lossMessages: string[] = [];
   await forEachConcurrently(writtenObjectSteps, async (step) => {
     const loss = describeObjectLoss(step, await withRetries((options) => client.get(step.past.key, options)));
-    if (loss !== undefined) losses.push(`${step.past.keyText} ${loss}`);
+    if (loss !== undefined) lossMessages.push(`${step.past.keyText} ${loss}`);
   });
-  for (const loss of losses.sort()) process.stderr.write(textLine(loss));
-  if (losses.length > 0)
-    throw new CommandError(`Kubernetes didn't keep ${keyCountText(losses.length)}. ${OBJECT_LOSS_ADVICE}`);
+  for (const loss of lossMessages.sort()) process.stderr.write(textLine(loss));
+  if (lossMessages.length > 0)
+    throw new CommandError(`Kubernetes didn't keep ${keyCountText(lossMessages.length)}. ${OBJECT_LOSS_ADVICE}`);
   process.stderr.write(textLine("All are still there."));
 }

@@ -78,13 +78,13 @@ function appendFlagValue(value: string, earlierValues: readonly string[] = []): 
  */
 function checkFlags(flags: UndoFlags): void {
   const { asOf, from, rev } = flags;
-  const restorePointFlag = flags.backup ?? flags.toRevision ?? flags.toTime;
-  const backupFlag = restorePointFlag ?? flags.clusterOf ?? flags.history ?? flags.encryptionKeyFile;
+  const anyRestorePointFlag = flags.backup ?? flags.toRevision ?? flags.toTime;
+  const anyBackupFlag = anyRestorePointFlag ?? flags.clusterOf ?? flags.history ?? flags.encryptionKeyFile;
   if (isSnapshotFile(from)) {
-    if ((rev ?? backupFlag) !== undefined)
+    if ((rev ?? anyBackupFlag) !== undefined)
       throw usageError(`${from} is a snapshot, so leave out --rev and the flags that choose a backup.`);
   } else if (asOf !== undefined) {
-    if ((rev ?? restorePointFlag) !== undefined)
+    if ((rev ?? anyRestorePointFlag) !== undefined)
       throw usageError(
         "--as-of chooses the state, so leave out --rev, --backup, --to-revision and --to-time.",
       );
@@ -97,7 +97,7 @@ function checkFlags(flags: UndoFlags): void {
     throw usageError(`${messageStart} --as-of, the time or revision to go back to. ${snapshotHint}`);
   } else if (from !== undefined && rev !== undefined)
     throw usageError("--rev is for the history. With --from, give --to-revision.");
-  else if (from === undefined && backupFlag !== undefined)
+  else if (from === undefined && anyBackupFlag !== undefined)
     throw usageError("The flags that choose a backup need --from, the store of the backups.");
   if (flags.replace?.includes("") || flags.rerun?.includes(""))
     throw usageError("--replace and --rerun need a prefix of keys, such as /registry/jobs/shop/.");

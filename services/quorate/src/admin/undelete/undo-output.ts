@@ -25,11 +25,9 @@ import { isWrite, keyCountText, listKeyNames, withValue, type UndoAction, type U
 export interface PlanView {
   readonly format: OutputFormat;
   readonly showSecrets?: boolean | undefined;
-  /**
-   * The plan's name, for use with `--plan`. It is `undefined` if only deleted keys are restored. The output
-   * then lists only the restored keys, each with a revision instead of an action.
-   */
+  /** The plan's name, which the user can pass to `--plan`. `undefined` if the command only restores deleted keys, without `--as-of`. The output then lists only the keys that come back, and shows a revision for each instead of an action. */
   readonly name: string | undefined;
+  /** The deleted keys with the revisions and times of their deletion, if they were found in the cluster's history. */
   readonly deletions?: PastKeys["deletions"];
 }
 
@@ -52,63 +50,63 @@ const SKIP_TEXTS: Readonly<Partial<Record<UndoAction, string>>> = {
 
 export function renderPlan(
   { pastRevision, steps, hazards }: Pick<DetailedUndoPlan, "pastRevision" | "steps" | "hazards">,
-  view: PlanView,
+  viewOptions: PlanView,
 ): Iterable<Uint8Array> {
-  const { name, deletions } = view;
-  const isDeletionList = name === undefined;
+  const { name, deletions } = viewOptions;
+  const listsOnlyDeletedKeys = name === undefined;
   // Recreated objects are listed last, apart from the others.
-  const sortGroup = ({ isRecreated, object }: UndoStep): number =>
+  const sortRank = ({ isRecreated, object }: UndoStep): number =>
     Number(isRecreated === true && object !== undefined);
-  const rows = isDeletionList ? steps.filter(isWrite) : steps.toSorted((a, b) => sortGroup(a) - sortGroup(b));
+  const listedSteps = listsOnlyDeletedKeys ? steps.filter(isWrite) : steps.toSorted((a, b) => sortRank(a) - sortRank(b));
   const deletionOf = ({ past }: UndoStep) =>
     deletions?.get(binaryString(past.key)) ?? { revision: pastRevision, time: undefined };
-  const labelOf = (step: UndoStep): string =>
-    isDeletionList ? `${deletionOf(step).revision}` : `${isWrite(step) ? "" : "skip-"}${step.action}`;
-  const confirmations = hazards.length > 0 ? confirmationsOf(hazards) : undefined;
-  switch (view.format) {
+  const revisionOrActionLabel = (step: UndoStep): string =>
+    listsOnlyDeletedKeys ? `${deletionOf(step).revision}` : `${isWrite(step) ? "" : "skip-"}${step.action}`;
+  const requiredConfirmFlags = hazards.length > 0 ? confirmationsOf(hazards) : undefined;
+  switch (viewOptions.format) {
     case "simple":
-      return renderInChunks(rows, (step) => textLine(`${labelOf(step)} ${step.past.keyText}`));
+      return renderInChunks(listedSteps, (step) => textLine(`${revisionOrActionLabel(step)} ${step.past.keyText}`));
     case "json":
-      return isDeletionList
-        ? jsonLineChunks({ confirm: confirmations }, "deleted", rows, (step) => ({
+      return listsOnlyDeletedKeys
+        ? jsonLineChunks({ confirm: requiredConfirmFlags }, "deleted", listedSteps, (step) => ({
             revision: deletionOf(step).revision,
-            prev_kv: keyValueJson(redactedKeyValue(step, view)),
-            ...hiddenJson(step, view),
+            prev_kv: keyValueJson(redactedKeyValue(step, viewOptions)),
+            ...hiddenFlagJson(step, viewOptions),
             ...timeJson(deletionOf(step).time),
           }))
         : jsonLineChunks(
-            { plan: name, revision: pastRevision, confirm: confirmations },
+            { plan: name, revision: pastRevision, confirm: requiredConfirmFlags },
             "keys",
-            rows,
+            listedSteps,
             (step) => ({
-              action: labelOf(step),
-              kv: keyValueJson(redactedKeyValue(step, view)),
+              action: revisionOrActionLabel(step),
+              kv: keyValueJson(redactedKeyValue(step, viewOptions)),
               ...(step.isRecreated === true && { created_anew: true }),
               ...(step.isUncertain === true && { uncertain: true }),
-              ...hiddenJson(step, view),
-              ...differencesJsonOf(step, view),
+              ...hiddenFlagJson(step, viewOptions),
+              ...differencesJsonOf(step, viewOptions),
             }),
           );
     case "fields":
-      return renderInChunks(rows, (step) =>
+      return renderInChunks(listedSteps, (step) =>
         fieldLines([
-          isDeletionList ? ["DeletedRevision", deletionOf(step).revision] : ["Action", labelOf(step)],
-          ...keyValueFields(redactedKeyValue(step, view), isDeletionList ? "Prev" : ""),
+          listsOnlyDeletedKeys ? ["DeletedRevision", deletionOf(step).revision] : ["Action", revisionOrActionLabel(step)],
+          ...keyValueFields(redactedKeyValue(step, viewOptions), listsOnlyDeletedKeys ? "Prev" : ""),
         ]),
       );
     case "table": {
-      const cells = rows.map((step) => [
+      const tableRows = listedSteps.map((step) => [
         [
-          labelOf(step),
+          revisionOrActionLabel(step),
           ...(step.isRecreated ? ["(created anew)"] : []),
           ...(step.isUncertain ? ["(uncertain)"] : []),
         ],
         step.past.keyText,
-        valueText(step, view).split("\n"),
-        ...(isDeletionList ? [timeCell(deletionOf(step).time)] : []),
+        valueText(step, viewOptions).split("\n"),
+        ...(listsOnlyDeletedKeys ? [timeCell(deletionOf(step).time)] : []),
       ]);
-      const firstColumnTitle = isDeletionList ? `${deletions ? "DELETED" : "EXISTED"} AT` : "ACTION";
-      return [table([firstColumnTitle, "KEY", "VALUE", ...(isDeletionList ? ["WHEN"] : [])], cells)];
+      const firstColumnTitle = listsOnlyDeletedKeys ? `${deletions ? "DELETED" : "EXISTED"} AT` : "ACTION";
+      return [table([firstColumnTitle, "KEY", "VALUE", ...(listsOnlyDeletedKeys ? ["WHEN"] : [])], tableRows)];
     }
   }
 }
@@ -117,9 +115,9 @@ export function renderPlan(
  * Renders what the undo would change in each existing key, in the format of `quorate changes`. The
  * differences are kept out of the list of keys, because scripts parse that list.
  */
-export function renderDifferences(steps: readonly UndoStep[], view: PlanView): Iterable<Uint8Array> {
+export function renderDifferences(steps: readonly UndoStep[], viewOptions: PlanView): Iterable<Uint8Array> {
   return renderInChunks(steps, (step) => {
-    const comparison = comparisonOf(step, view);
+    const comparison = compareLiveWithPast(step, viewOptions);
     if (comparison === undefined) return EMPTY_BYTES;
     const lines = [
       ...comparison.differences.flatMap(differenceLines),
@@ -129,7 +127,7 @@ export function renderDifferences(steps: readonly UndoStep[], view: PlanView): I
   });
 }
 
-function comparisonOf(
+function compareLiveWithPast(
   { action, past, live, object }: UndoStep,
   { showSecrets }: PlanView,
 ): Comparison | undefined {
@@ -167,12 +165,12 @@ function redactedKeyValue(step: UndoStep, view: PlanView): KeyValue {
   return mustHideValue(step, view) ? withValue(step.past, EMPTY_BYTES) : step.past;
 }
 
-function hiddenJson(step: UndoStep, view: PlanView): JsonObject {
+function hiddenFlagJson(step: UndoStep, view: PlanView): JsonObject {
   return withoutZeros({ hidden: mustHideValue(step, view) });
 }
 
 function differencesJsonOf(step: UndoStep, view: PlanView): JsonObject {
-  const comparison = comparisonOf(step, view);
+  const comparison = compareLiveWithPast(step, view);
   return comparison === undefined ? {} : differencesJson(comparison);
 }
 
@@ -190,52 +188,52 @@ export function planSummaryLines(plan: DetailedUndoPlan, { source }: PastKeys, {
     matchingSteps.length === 0
       ? []
       : [`${keyCountText(matchingSteps.length)} ${text} (${listKeyNames(matchingSteps)})`];
-  const creates = stepsWith("create");
-  const overwrites = stepsWith("overwrite");
-  const writes = [...creates, ...overwrites];
-  const recreated = overwrites.filter(({ isRecreated }) => isRecreated);
-  const beingDeleted = writes.filter(({ object }) => object?.isBeingDeleted);
+  const createSteps = stepsWith("create");
+  const overwriteSteps = stepsWith("overwrite");
+  const writeSteps = [...createSteps, ...overwriteSteps];
+  const recreatedKeySteps = overwriteSteps.filter(({ isRecreated }) => isRecreated);
+  const stepsWithDeletionTimestamp = writeSteps.filter(({ object }) => object?.isBeingDeleted);
   const lines = Object.entries(SKIP_TEXTS).flatMap(([action, text]) =>
     summaryLine(stepsWith(action as UndoAction), text),
   );
   if (name !== undefined)
     lines.unshift(
-      `Back to revision ${pastRevision}, from the ${source}: ${keyCountText(creates.length)} to create, ${overwrites.length} to overwrite, ${unchangedKeyCount} unchanged.`,
+      `Back to revision ${pastRevision}, from the ${source}: ${keyCountText(createSteps.length)} to create, ${overwriteSteps.length} to overwrite, ${unchangedKeyCount} unchanged.`,
     );
   else if (source === "backups")
     lines.unshift(
       `The backup was read at revision ${pastRevision}. For keys that were gone by then, give an earlier --to-revision or --to-time.`,
     );
-  if (recreated.length > 0)
+  if (recreatedKeySteps.length > 0)
     lines.push(
-      `To be overwritten although they were created anew: ${keyCountText(recreated.length)} (${listKeyNames(recreated)}).`,
+      `To be overwritten although they were created anew: ${keyCountText(recreatedKeySteps.length)} (${listKeyNames(recreatedKeySteps)}).`,
     );
-  if (recreated.some(({ object }) => object))
+  if (recreatedKeySteps.some(({ object }) => object))
     lines.push("Kubernetes will delete what belongs to the new objects, such as the volume of a claim.");
-  for (const { past } of beingDeleted.slice(0, 1))
+  for (const { past } of stepsWithDeletionTimestamp.slice(0, 1))
     lines.push(
-      `${past.keyText} ${beingDeleted.length === 1 ? "has" : `and ${beingDeleted.length - 1} more have`} a deletionTimestamp, so Kubernetes will delete them again. ` +
+      `${past.keyText} ${stepsWithDeletionTimestamp.length === 1 ? "has" : `and ${stepsWithDeletionTimestamp.length - 1} more have`} a deletionTimestamp, so Kubernetes will delete them again. ` +
         "If that deletion is the mistake, give --as-of a time or revision before it began.",
     );
-  if (name === undefined && writes.some(({ object }) => object?.isEncrypted))
+  if (name === undefined && writeSteps.some(({ object }) => object?.isEncrypted))
     lines.push(
       "Some values are encrypted. If they have a deletionTimestamp, Kubernetes will delete them again. --as-of can go further back.",
     );
   return [
     ...lines,
     ...summaryLine(
-      writes.filter(({ leaseHandling }) => leaseHandling === "ended"),
+      writeSteps.filter(({ leaseHandling }) => leaseHandling === "ended"),
       "whose lease has ended will be written without a lease. Such keys stay until they are deleted.",
     ),
     ...summaryLine(
-      [...overwrites, ...stepsWith("uncertain")].filter(({ isUncertain }) => isUncertain),
+      [...overwriteSteps, ...stepsWith("uncertain")].filter(({ isUncertain }) => isUncertain),
       "may have had a later value by then, because that time is not known exactly. --yes alone doesn't overwrite them.",
     ),
     ...summaryLine(
-      isRevisionInexact ? creates : [],
+      isRevisionInexact ? createSteps : [],
       `to create may have been changed or deleted between revision ${pastRevision} and then, because that time is not known exactly.`,
     ),
-    ...(areLaterDeletionsUnknown && creates.length > 0
+    ...(areLaterDeletionsUnknown && createSteps.length > 0
       ? ["The history was compacted after the plan, so keys that were deleted since then come back too."]
       : []),
     ...(newerKeyCount > 0 ? [`${keyCountText(newerKeyCount)} didn't exist then, and won't be deleted.`] : []),

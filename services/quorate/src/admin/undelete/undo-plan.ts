@@ -12,16 +12,18 @@ import { withOwnership, type OtherOwners } from "./ownership";
 import { isWrite, listKeyNames, withEndedLeases, type UndoRequest, type UndoStep } from "./undo-step";
 import { writeOrder, type WriteOrder } from "./write-order";
 
-/** The values of `--confirm`. */
+/** The values that `quorate undelete --confirm` accepts. Each value lets the undo go ahead despite one kind of hazard. */
 export const CONFIRMATIONS = ["controllers-stopped", "address-conflict", "encryption-key"] as const;
 export type Confirmation = (typeof CONFIRMATIONS)[number];
 
 /** A risk that the user must accept with `--confirm`, because `--yes` is not enough. */
 export interface Hazard {
+  /** The value of `--confirm` that accepts this risk. */
   readonly confirmation: Confirmation;
   readonly text: string;
 }
 
+/** A Kubernetes object that exists in the cluster now. */
 export interface LiveObject {
   readonly keyText: string;
   readonly modRevision: number;
@@ -30,16 +32,11 @@ export interface LiveObject {
 
 /** What the undo planner needs to know about the cluster, in addition to the keys that are being restored. */
 export interface UndoContext extends OtherOwners {
+  /** The ids of the restored keys' leases that have expired or were revoked. */
   readonly endedLeases: ReadonlySet<bigint>;
-  /**
-   * The steps that were uncertain only because the time given with `--as-of` matches several revisions, and
-   * whose keys turned out to have the same value at all of these revisions.
-   */
+  /** The steps whose old value was in doubt, but has been verified. The doubt arises if the time given with `--as-of` matches several revisions. The keys of these steps had the same value at all of those revisions. */
   readonly provenSteps: ReadonlySet<UndoStep>;
-  /**
-   * For each deleted CronJob that may repeat a run, the value that it had at its deletion, if the history
-   * still has that value.
-   */
+  /** The values that Kubernetes CronJobs had when they were deleted, by key. It covers only CronJobs that might repeat a run when they are restored, and only values that the history still has. */
   readonly deletedCronJobs: ReadonlyMap<string, Uint8Array>;
   /**
    * The existing Kubernetes Services of all namespaces. They are read only if the undo writes a Service.
@@ -57,6 +54,7 @@ export interface UndoPlan {
   readonly hazards: readonly Hazard[];
 }
 
+/** For each reason why no order of writes is safe, the explanation that the user sees. */
 const UNSAFE_ORDER_REASONS: Readonly<Record<keyof WriteOrder["unsafe"], string>> = {
   encrypted: "encrypted objects hide their owners",
   tooLarge: "an owner and its dependants don't fit into one transaction",
@@ -72,22 +70,22 @@ export function planUndo(
     const isUncertain = step.isUncertain === true && !context.provenSteps.has(step);
     const cronJobAtDeletion =
       step.action === "rerun" ? context.deletedCronJobs.get(step.past.keyText) : undefined;
-    const continuesSchedule =
+    const repeatsNoCronRun =
       cronJobAtDeletion !== undefined && !mayRepeatRun(step.past.value, request.time, cronJobAtDeletion);
-    const actionIfCertain = continuesSchedule ? "create" : step.action;
+    const actionIfCertain = repeatsNoCronRun ? "create" : step.action;
     const action = isUncertain && request.isUnreviewed ? "uncertain" : actionIfCertain;
     return withEndedLeases({ ...step, action, isUncertain }, context.endedLeases);
   });
   const steps = withOwnership(adjustedSteps, context);
   const order = writeOrder(steps);
-  const writes = steps.filter((step) => isWrite(step) && step.object !== undefined);
+  const objectWrites = steps.filter((step) => isWrite(step) && step.object !== undefined);
   return {
     steps,
     order,
     hazards: [
       ...orderHazards(order),
-      ...addressHazards(writes, context),
-      ...encryptionKeyHazards(writes, context),
+      ...addressHazards(objectWrites, context),
+      ...encryptionKeyHazards(objectWrites, context),
     ],
   };
 }
@@ -110,10 +108,7 @@ export function isNotRestored(step: UndoStep): boolean {
   return !isWrite(step) && step.action !== "managed" && step.object?.path !== "events";
 }
 
-/**
- * Returns an id for the pair of an object's resource and encryption key. The API server has a separate list
- * of encryption keys for each resource.
- */
+/** Returns a string that identifies an object's resource type together with its encryption key. The two belong together, because the API server has a separate list of encryption keys for each resource type. */
 export function encryptionKeyUsageId(object: KubernetesObject | undefined): string | undefined {
   return object?.encryptionKey && `${object.path} ${object.encryptionKey}`;
 }
@@ -130,6 +125,7 @@ function orderHazards({ unsafe }: WriteOrder): Hazard[] {
   }));
 }
 
+/** Returns a hazard for each restored Kubernetes Service whose cluster IP or node port another Service has taken, or may have taken. */
 function addressHazards(
   writes: readonly UndoStep[],
   { services, pastRevision, restored }: UndoContext,
@@ -165,11 +161,12 @@ function addressHazards(
   return hazardTexts.map((text) => ({ confirmation: "address-conflict", text }));
 }
 
+/** Returns a hazard for each encryption key that restored objects need, but that no existing object of their resource type uses. The API servers may no longer have such a key. */
 function encryptionKeyHazards(writes: readonly UndoStep[], { usedEncryptionKeys }: UndoContext): Hazard[] {
-  const writesWithUnusedKey = writes.filter(
+  const writesWithUnusedEncryptionKey = writes.filter(
     ({ object }) => object!.encryptionKey && !usedEncryptionKeys.has(encryptionKeyUsageId(object)!),
   );
-  return [...Map.groupBy(writesWithUnusedKey, ({ object }) => encryptionKeyUsageId(object)).values()].map(
+  return [...Map.groupBy(writesWithUnusedEncryptionKey, ({ object }) => encryptionKeyUsageId(object)).values()].map(
     (steps) => {
       const { path, encryptionKey } = steps[0]!.object!;
       return {

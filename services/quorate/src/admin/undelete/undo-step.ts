@@ -46,8 +46,9 @@ export interface UndoStep {
    * this version.
    */
   readonly live: KeyValue | undefined;
-  /** Set if `past` is a Kubernetes object. */
+  /** A summary of the Kubernetes object in `past`. Absent if the value isn't a Kubernetes object. */
   readonly object?: KubernetesObject | undefined;
+  /** A summary of the Kubernetes object in `live`. */
   readonly liveObject?: KubernetesObject | undefined;
   /** True if the key was deleted and created again after the old version. */
   readonly isRecreated?: boolean;
@@ -70,8 +71,9 @@ export interface UndoRequest {
   readonly onlyMissing: boolean;
   /** The Kubernetes API server's key prefix, if the user has given `--kubernetes-namespace`. */
   readonly kubernetesPrefix: string | undefined;
-  /** The key prefixes given with `--replace` (`replaced`) and with `--rerun` (`rerun`). */
+  /** The key prefixes given with `--replace`. Kubernetes objects under them are overwritten even if the undo would otherwise skip them. */
   readonly replaced: readonly string[];
+  /** The key prefixes given with `--rerun`. Jobs, CronJobs and Pods under them are restored even if Kubernetes would run them again. */
   readonly rerun: readonly string[];
   /**
    * True if the plan is carried out without a dry run. Nobody has then confirmed the revision that was chosen
@@ -84,18 +86,18 @@ export interface UndoRequest {
 
 /** The versions of one key, from which its undo step is decided. */
 export interface KeyVersions {
+  /** The old version, which the undo should restore. */
   readonly past: KeyValue;
+  /** The current version, or `undefined` if the key doesn't exist. */
   readonly live: KeyValue | undefined;
   /**
    * The cluster's revision when the plan was made. The undo doesn't write keys that have changed after this
    * revision.
    */
   readonly plannedAt: number;
-  /**
-   * The existing key's version at its creation (`first`), and its version when the plan was made (`planned`).
-   * Both are read only for Kubernetes objects, and are `undefined` if they have been compacted.
-   */
+  /** The version with which the existing key was created. It is read only for a Kubernetes object, and is `undefined` if it has been compacted. */
   readonly first?: KeyValue | undefined;
+  /** The key's version when the plan was made. It is read only for a Kubernetes object, and is `undefined` if it has been compacted. */
   readonly planned?: KeyValue | undefined;
   /**
    * True if the key was deleted after the plan was made. This includes a key that was missing at that time,
@@ -136,37 +138,35 @@ export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep |
       request.onlyMissing && object === undefined && !isLockKey(past) ? "optional" : undefined;
     return { ...baseStep, action: actionForMissingKey(versions, object, request), leaseHandling };
   }
-  const changedAfterPlan =
+  const hasChangedAfterPlan =
     live.modRevision > plannedAt && !(object && planned && hasSameContent(live, planned, object));
   const isRecreated = object
     ? isRecreatedObject(object, past, live, versions.first)
     : live.createRevision !== past.createRevision;
-  // A Kubernetes controller may have changed the object after an earlier attempt restored it, so the object's
-  // mod revision need not be the revision of that attempt's write.
+  // The revision at which an interrupted attempt at this undo would have written the key. For a Kubernetes object, the mod revision can't be used, because a controller may have changed the object since that write.
   const writtenAtRevision = object ? Math.max(live.createRevision, plannedAt + 1) : live.modRevision;
   if (hasSameContent(live, past, object))
-    return changedAfterPlan ? { ...baseStep, action: "create", writtenAtRevision } : undefined;
+    return hasChangedAfterPlan ? { ...baseStep, action: "create", writtenAtRevision } : undefined;
   if (object && !isRecreated && live.createRevision > plannedAt)
     return { ...baseStep, action: "create", writtenAtRevision };
 
   const liveObject = object && kubernetesObjectOf(live, object.prefix);
-  const isForced = request.replaced.some((keyPrefix) => past.keyText.startsWith(keyPrefix));
+  const isSelectedForReplace = request.replaced.some((keyPrefix) => past.keyText.startsWith(keyPrefix));
   const stepWithAction = (action: UndoAction): UndoStep => ({
     ...baseStep,
     action,
     liveObject,
     isRecreated,
-    isForced,
+    isForced: isSelectedForReplace,
   });
   if (liveObject && (ALWAYS_MANAGED.includes(liveObject.path) || liveObject.isControllerManagedEndpoints))
     return stepWithAction("managed");
-  // The object was recreated before the plan was made, so the plan skipped it. Changes after the plan
-  // therefore don't matter.
-  if (object && isRecreated && !isForced && live.createRevision <= plannedAt) return stepWithAction("anew");
-  if (changedAfterPlan) return stepWithAction("changed");
+  // The object was deleted and created again before the plan was made, so the plan already skipped it as "anew". It keeps that action even if it has changed since.
+  if (object && isRecreated && !isSelectedForReplace && live.createRevision <= plannedAt) return stepWithAction("anew");
+  if (hasChangedAfterPlan) return stepWithAction("changed");
   if (isLockKey(past)) return stepWithAction("leased");
   const versionToWrite = restoredVersion(stepWithAction("overwrite"));
-  if (object && !isForced && (versionToWrite === undefined || isHarmful(object, liveObject!)))
+  if (object && !isSelectedForReplace && (versionToWrite === undefined || isHarmful(object, liveObject!)))
     return stepWithAction("harmful");
   if ((isRecreated || versionToWrite === undefined) && wouldRerun(past, object, request))
     return stepWithAction("rerun");
@@ -181,8 +181,7 @@ function actionForMissingKey(
   request: UndoRequest,
 ): UndoAction {
   if (wasDeletedAfterPlan === true) return "changed";
-  // A lock key is restored only when a deletion is undone. In that case the key's owner still has its lease,
-  // and gets its position in the lock's queue back.
+  // A lock key is restored only if the user undoes its deletion, and not with `--as-of`. The lock holder or waiter then still has its lease, and gets its position in the lock's queue back.
   if (isLockKey(past) && !request.onlyMissing) return "leased";
   return wouldRerun(past, object, request) ? "rerun" : "create";
 }
@@ -261,10 +260,10 @@ export function isRecreatedObject(
 /**
  * Returns true if overwriting a live object would mark it for deletion, or unbind a volume from its claim.
  */
-function isHarmful(past: KubernetesObject, live: KubernetesObject): boolean {
+function isHarmful(pastObject: KubernetesObject, liveObject: KubernetesObject): boolean {
   return (
-    (past.isBeingDeleted && !live.isBeingDeleted) ||
-    (!!live.volumeBinding && live.volumeBinding !== past.volumeBinding)
+    (pastObject.isBeingDeleted && !liveObject.isBeingDeleted) ||
+    (!!liveObject.volumeBinding && liveObject.volumeBinding !== pastObject.volumeBinding)
   );
 }
 
@@ -280,11 +279,7 @@ function isUnchangedUntil(revision: number, past: KeyValue, live: KeyValue): boo
   );
 }
 
-/**
- * Returns true for a key that coordinates clients: a contender in a lock or election, a worker's claim on a
- * queued job, or a marker that the client's `transact` writes. If such a key were restored after its owner
- * released it, or without its lease, it would only block other clients.
- */
+/** Returns true for a key that coordinates clients. There are three kinds: the key of a contender in a lock or election, a worker's claim on a queued job, and a marker that the client library's `transact` writes. Restoring such a key after its owner has released it, or without its lease, would only block other clients. */
 function isLockKey({ keyText, lease }: KeyValue): boolean {
   if (lease === 0n) return false;
   const contenderKeyPattern = new RegExp(`/${lease.toString(16)}(-\\d+)?$`);
@@ -294,6 +289,7 @@ function isLockKey({ keyText, lease }: KeyValue): boolean {
   );
 }
 
+/** Adjusts a step whose key has a lease that has ended. The key is skipped, unless it may be restored without a lease. */
 export function withEndedLeases(step: UndoStep, endedLeaseIds: ReadonlySet<bigint>): UndoStep {
   if (!isWrite(step) || !endedLeaseIds.has(step.past.lease)) return step;
   return step.leaseHandling === undefined

@@ -20,11 +20,8 @@ import {
 import { NESTED_TXN_SHAPE, type WriteOrder } from "./write-order";
 
 const FLAT_TXN_KEYS_MAX = 128;
-/**
- * The pause between two stages of an undo. It lets the caches of Kubernetes' controllers receive the objects
- * that the previous stage wrote.
- */
-const CACHE_SYNC_MS = 1000;
+/** The pause between two stages of an undo (a stage is a group of transactions). During the pause, the caches of Kubernetes' controllers receive the objects that the previous stage wrote. */
+const CONTROLLER_CACHE_SYNC_MS = 1000;
 
 type Client = Pick<QuorateClient, "txn" | "get" | "timeToLive">;
 
@@ -35,13 +32,13 @@ type Client = Pick<QuorateClient, "txn" | "get" | "timeToLive">;
  * @returns The steps, each with the action that was actually taken.
  */
 export async function writeUndo(
-  order: WriteOrder,
+  writeOrder: WriteOrder,
   client: Client,
   onProgress?: (keyCount: number) => void,
 ): Promise<UndoStep[]> {
-  const writer = new UndoWriter(order, client);
-  for (const stage of order.stages) {
-    if (writer.finishedSteps.length > 0) await pause(CACHE_SYNC_MS);
+  const writer = new UndoWriter(writeOrder, client);
+  for (const stage of writeOrder.stages) {
+    if (writer.finishedSteps.length > 0) await pause(CONTROLLER_CACHE_SYNC_MS);
     for (const steps of stage) {
       await writer.write(steps);
       onProgress?.(steps.length);
@@ -51,12 +48,10 @@ export async function writeUndo(
 }
 
 class UndoWriter {
+  /** The steps that have been written or skipped, each with the action that was actually taken. */
   readonly finishedSteps: UndoStep[] = [];
-  /**
-   * The steps whose Kubernetes objects turned out not to be restorable, because somebody deleted or replaced
-   * the objects after the plan was made.
-   */
-  readonly #lostSteps = new Set<UndoStep>();
+  /** The steps whose Kubernetes objects can't be restored, because somebody deleted or replaced them after the plan was made. The objects that they own are skipped too. */
+  readonly #unrestorableSteps = new Set<UndoStep>();
   /**
    * Maps a planned step to an updated copy, if the status of its Kubernetes object has changed since the plan
    * was made.
@@ -72,12 +67,12 @@ class UndoWriter {
     const steps = plannedSteps.filter((step) => !this.#skipIfOrphaned(step));
     if (steps.length === 0) return;
     try {
-      const { revision: writtenAtRevision, written } = await this.#commit(steps);
+      const { revision: writtenAtRevision, written: wasWrittenByIndex } = await this.#commit(steps);
       pushAll(
         this.finishedSteps,
-        steps.filter((_, index) => written[index]).map((step) => ({ ...step, writtenAtRevision })),
+        steps.filter((_, index) => wasWrittenByIndex[index]).map((step) => ({ ...step, writtenAtRevision })),
       );
-      await this.write(await this.#selectStepsToRetry(steps.filter((_, index) => !written[index])));
+      await this.write(await this.#selectStepsToRetry(steps.filter((_, index) => !wasWrittenByIndex[index])));
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === "NOT_FOUND") {
@@ -95,9 +90,9 @@ class UndoWriter {
       }
       // The cluster's transaction limits may be lower than the defaults, so try again in two halves.
       if (error.code !== "INVALID_ARGUMENT" || steps.length === 1) throw error;
-      const half = Math.ceil(steps.length / 2);
-      await this.write(steps.slice(0, half));
-      await this.write(steps.slice(half));
+      const halfLength = Math.ceil(steps.length / 2);
+      await this.write(steps.slice(0, halfLength));
+      await this.write(steps.slice(halfLength));
     }
   }
 
@@ -106,8 +101,8 @@ class UndoWriter {
    * skipped.
    */
   #skipIfOrphaned(step: UndoStep): boolean {
-    if (this.order.owners.get(step)?.some((owner) => this.#lostSteps.has(owner)) !== true) return false;
-    if (step.action === "create") this.#lostSteps.add(step);
+    if (this.order.owners.get(step)?.some((owner) => this.#unrestorableSteps.has(owner)) !== true) return false;
+    if (step.action === "create") this.#unrestorableSteps.add(step);
     this.finishedSteps.push({ ...step, action: "orphan" });
     return true;
   }
@@ -116,25 +111,25 @@ class UndoWriter {
     steps: readonly UndoStep[],
   ): Promise<{ readonly revision: number; readonly written: boolean[] }> {
     const unchangedCondition = (step: UndoStep) =>
-      compare.modRevision(step.past.key, "=", this.#expectedRevision(step));
+      compare.modRevision(step.past.key, "=", this.#expectedModRevision(step));
     const putOperation = (step: UndoStep) => {
       const { past, leaseHandling } = this.#refreshedSteps.get(step) ?? step;
       return operation.put(past.key, past.value, { lease: leaseHandling === "ended" ? 0n : past.lease });
     };
     // Retrying is safe, because the conditions on mod revisions keep a key from being written twice.
-    const commit = (transaction: ReturnType<Client["txn"]>) =>
+    const commitWithRetries = (transaction: ReturnType<Client["txn"]>) =>
       withRetries((options) => transaction.commit(options));
     if (steps.length <= FLAT_TXN_KEYS_MAX) {
       const flatTxn = this.client.txn().if(...steps.map(unchangedCondition));
-      const { revision, succeeded } = await commit(flatTxn.then(...steps.map(putOperation)));
+      const { revision, succeeded } = await commitWithRetries(flatTxn.then(...steps.map(putOperation)));
       return { revision, written: steps.map(() => succeeded) };
     }
-    const inTransaction = new Set(steps);
+    const stepsInTransaction = new Set(steps);
     const perKeyTxns = steps.map((step) => {
       const stepAndOwners = new Set([step]);
       for (const dependant of stepAndOwners)
         for (const owner of this.order.owners.get(dependant) ?? [])
-          if (inTransaction.has(owner)) stepAndOwners.add(owner);
+          if (stepsInTransaction.has(owner)) stepAndOwners.add(owner);
       const conditions = [...stepAndOwners].slice(0, NESTED_TXN_SHAPE.conditions).map(unchangedCondition);
       return operation.txn({ conditions, then: [putOperation(step)], otherwise: [] });
     });
@@ -147,9 +142,9 @@ class UndoWriter {
           otherwise: [],
         }),
     );
-    const { revision, results } = await commit(this.client.txn().then(...groupTxns));
-    const outcomes = results.flatMap((part) => (part.kind === "txn" ? part.results : []));
-    return { revision, written: outcomes.map((outcome) => outcome.kind === "txn" && outcome.succeeded) };
+    const { revision, results } = await commitWithRetries(this.client.txn().then(...groupTxns));
+    const perKeyResults = results.flatMap((part) => (part.kind === "txn" ? part.results : []));
+    return { revision, written: perKeyResults.map((outcome) => outcome.kind === "txn" && outcome.succeeded) };
   }
 
   /**
@@ -159,28 +154,28 @@ class UndoWriter {
   async #selectStepsToRetry(steps: readonly UndoStep[]): Promise<UndoStep[]> {
     const unchangedSteps = new Set<UndoStep>();
     await forEachConcurrently(steps, async (step) => {
-      const current = await withRetries((options) => this.client.get(step.past.key, options));
-      const isUnchanged = (current?.modRevision ?? 0) === this.#expectedRevision(step);
-      if (isUnchanged || (current !== undefined && this.#tryRefreshStatus(step, current)))
+      const currentKeyValue = await withRetries((options) => this.client.get(step.past.key, options));
+      const isUnchanged = (currentKeyValue?.modRevision ?? 0) === this.#expectedModRevision(step);
+      if (isUnchanged || (currentKeyValue !== undefined && this.#tryRefreshStatus(step, currentKeyValue)))
         return void unchangedSteps.add(step);
-      const isSameObject = current !== undefined && (await this.#isSameObject(step, current));
-      if (!isSameObject) this.#lostSteps.add(step);
+      const isSameObject = currentKeyValue !== undefined && (await this.#isSameObject(step, currentKeyValue));
+      if (!isSameObject) this.#unrestorableSteps.add(step);
       // An earlier attempt whose response was lost may have written the key, and a Kubernetes controller may
       // have changed the object since.
-      const hasOldValue = current !== undefined && equalBytes(current.value, step.past.value);
-      const isWritten =
-        current !== undefined &&
-        (hasSameContent(current, step.past, step.object) ||
+      const hasOldValue = currentKeyValue !== undefined && equalBytes(currentKeyValue.value, step.past.value);
+      const isAlreadyWritten =
+        currentKeyValue !== undefined &&
+        (hasSameContent(currentKeyValue, step.past, step.object) ||
           (step.leaseHandling === "ended" && hasOldValue) ||
           (isSameObject && step.action === "create"));
       this.finishedSteps.push(
-        isWritten ? { ...step, writtenAtRevision: current.modRevision } : { ...step, action: "changed" },
+        isAlreadyWritten ? { ...step, writtenAtRevision: currentKeyValue.modRevision } : { ...step, action: "changed" },
       );
     });
     return steps.filter((step) => unchangedSteps.has(step));
   }
 
-  #expectedRevision(step: UndoStep): number {
+  #expectedModRevision(step: UndoStep): number {
     return (this.#refreshedSteps.get(step) ?? step).live?.modRevision ?? 0;
   }
 
@@ -196,9 +191,9 @@ class UndoWriter {
       !hasSameContent(current, step.live, step.object)
     )
       return false;
-    const past = restoredVersion({ ...step, live: current });
-    if (past !== undefined) this.#refreshedSteps.set(step, { ...step, past, live: current });
-    return past !== undefined;
+    const versionToWrite = restoredVersion({ ...step, live: current });
+    if (versionToWrite !== undefined) this.#refreshedSteps.set(step, { ...step, past: versionToWrite, live: current });
+    return versionToWrite !== undefined;
   }
 
   async #isSameObject({ past, object }: UndoStep, current: KeyValue): Promise<boolean> {

@@ -1,8 +1,4 @@
-/**
- * Runs `quorate undelete`. The planner gets a source of old values (the history, the backups or a snapshot)
- * and a selection (the keys as of a point in time, or the deleted keys). The plan is then shown, confirmed,
- * written and checked.
- */
+/** Runs `quorate undelete`. The old values come from the cluster's history, the backups or a snapshot. The command restores either the deleted keys, or all selected keys as they were at some time. It makes a plan, shows it, writes it if the user has confirmed it, and checks the result. */
 import { decodeUtf8 } from "@quorate/base";
 import { prefix, QuorateError, type QuorateClient } from "@quorate/client";
 import { isInNamespace, isNamespaceName, parseRegistryKey, REGISTRY_PREFIX } from "@quorate/kubernetes";
@@ -50,7 +46,7 @@ export interface UndoFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> 
 }
 
 /** The part of the request that chooses which past state is read. */
-interface PastSelection {
+interface PastStateChoice {
   readonly flags: UndoFlags;
   readonly selection: KeySelection;
   readonly namespace: KubernetesNamespace | undefined;
@@ -92,9 +88,9 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
     };
     const earlierPlan =
       planRequest && flags.plan !== undefined ? parsePlanName(flags.plan, planRequest) : undefined;
-    const pastSelection = { flags, selection, namespace, snapshot, moment, earlierPlan };
-    const pastKeys = await readPastKeys(pastSelection, client, cluster);
-    const request = {
+    const pastStateChoice = { flags, selection, namespace, snapshot, moment, earlierPlan };
+    const pastKeys = await readPastKeys(pastStateChoice, client, cluster);
+    const undoRequest = {
       selection,
       replaced,
       rerun,
@@ -104,28 +100,28 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
       isUnreviewed: earlierPlan?.isUnreviewed ?? flags.yes === true,
       time: Date.now(),
     };
-    using spool = new ValueSpool();
-    const plan = await readPlan(pastKeys, request, client, spool).catch(explainCompaction);
-    requireArgumentsMatch(plan, pastKeys, pastSelection);
+    using valueSpool = new ValueSpool();
+    const plan = await readPlan(pastKeys, undoRequest, client, valueSpool).catch(explainCompaction);
+    requireArgumentsMatch(plan, pastKeys, pastStateChoice);
     const isUnreviewed = plan.steps.some(({ action }) => action === "uncertain");
-    const name = planRequest && planName({ ...plan, source: pastKeys.source, isUnreviewed }, planRequest);
-    const view = { format, showSecrets, name, deletions: pastKeys.deletions };
-    await printChunks(renderPlan(plan, view));
-    if (format !== "json") await printChunks(renderDifferences(plan.steps, view), process.stderr);
+    const nameOfPlan = planRequest && planName({ ...plan, source: pastKeys.source, isUnreviewed }, planRequest);
+    const viewOptions = { format, showSecrets, name: nameOfPlan, deletions: pastKeys.deletions };
+    await printChunks(renderPlan(plan, viewOptions));
+    if (format !== "json") await printChunks(renderDifferences(plan.steps, viewOptions), process.stderr);
     const warnings = namespace ? await namespaceWarnings(namespace, plan.steps, client) : [];
-    for (const line of [...pastKeys.warnings, ...planSummaryLines(plan, pastKeys, view), ...warnings])
+    for (const line of [...pastKeys.warnings, ...planSummaryLines(plan, pastKeys, viewOptions), ...warnings])
       printToStderr(line);
-    if (flags.yes === true) await carryOutAndCheck(plan, pastKeys, name, flags, client);
-    else printNextSteps(plan, pastKeys, name, flags);
+    if (flags.yes === true) await carryOutAndCheck(plan, pastKeys, nameOfPlan, flags, client);
+    else printNextSteps(plan, pastKeys, nameOfPlan, flags);
   });
 }
 
 async function readPastKeys(
-  pastSelection: PastSelection,
+  pastStateChoice: PastStateChoice,
   client: QuorateClient,
   cluster: string | undefined,
 ): Promise<PastKeys> {
-  const { flags, selection, snapshot, moment, earlierPlan } = pastSelection;
+  const { flags, selection, snapshot, moment, earlierPlan } = pastStateChoice;
   const findBackups = (reason: string): Promise<BackupChoice> => findBackupsToRead(flags, cluster, reason);
   if (moment === undefined) {
     const afterRevision = flags.rev === undefined ? undefined : wholeNumber("--rev", flags.rev);
@@ -138,7 +134,7 @@ async function readPastKeys(
       throw usageError(
         "etcd doesn't record when a revision was written. With a snapshot, leave --as-of out, or give a revision.",
       );
-    await requireOwnSnapshot(snapshot, selection, client, pastSelection.namespace?.prefix);
+    await requireOwnSnapshot(snapshot, selection, client, pastStateChoice.namespace?.prefix);
     return {
       source: "snapshot",
       pages: snapshot.pagesAt(moment.revision, selection),
@@ -168,15 +164,15 @@ async function readPastKeys(
  */
 function requireArgumentsMatch(
   plan: DetailedUndoPlan,
-  past: PastKeys,
-  { flags, namespace, earlierPlan }: PastSelection,
+  pastKeys: PastKeys,
+  { flags, namespace, earlierPlan }: PastStateChoice,
 ): void {
   const { pastRevision, steps, unchangedKeyCount, unmatchedPrefixes } = plan;
   if (earlierPlan !== undefined && pastRevision !== earlierPlan.pastRevision)
     throw new CommandError(
       `--as-of doesn't lead to revision ${earlierPlan.pastRevision} of that plan. Nothing was changed. Leave --plan out.`,
     );
-  if (steps.length + unchangedKeyCount === 0 && past.deletions === undefined)
+  if (steps.length + unchangedKeyCount === 0 && pastKeys.deletions === undefined)
     throw new CommandError(
       namespace
         ? `No key below ${namespace.prefix} belonged to ${namespace.name} at revision ${pastRevision}. Check the name, or go further back. If the API server has another --etcd-prefix, give it as the key.`
@@ -191,27 +187,27 @@ function requireArgumentsMatch(
 /** Ends a dry run by printing the flags that carry the plan out. */
 function printNextSteps(
   plan: DetailedUndoPlan,
-  past: PastKeys,
+  pastKeys: PastKeys,
   planName: string | undefined,
   flags: UndoFlags,
 ): void {
   const writeCount = plan.steps.filter(isWrite).length;
-  const yesFlags = ["--yes", ...confirmFlags(plan, flags)].join(" ");
-  for (const line of past.gaps) printToStderr(line);
+  const requiredFlagsText = ["--yes", ...missingConfirmFlags(plan, flags)].join(" ");
+  for (const line of pastKeys.gaps) printToStderr(line);
   for (const { text } of plan.hazards) printWarning(text);
   if (planName === undefined)
     printToStderr(
       writeCount > 0
-        ? `${keyCountText(writeCount)} can come back. Add ${yesFlags} to write them.`
+        ? `${keyCountText(writeCount)} can come back. Add ${requiredFlagsText} to write them.`
         : "No deleted key can come back.",
     );
   else if (writeCount > 0)
     printToStderr(
-      `Keys that change from now on are left alone if you carry out this plan with: ${yesFlags} --plan ${planName}`,
+      `Keys that change from now on are left alone if you carry out this plan with: ${requiredFlagsText} --plan ${planName}`,
     );
 }
 
-function confirmFlags(plan: DetailedUndoPlan, flags: UndoFlags): string[] {
+function missingConfirmFlags(plan: DetailedUndoPlan, flags: UndoFlags): string[] {
   return confirmationsOf(unconfirmedHazards(plan, flags.confirm)).map(
     (confirmation) => `--confirm ${confirmation}`,
   );
@@ -224,8 +220,8 @@ function confirmFlags(plan: DetailedUndoPlan, flags: UndoFlags): string[] {
  */
 async function carryOutAndCheck(
   plan: DetailedUndoPlan,
-  past: PastKeys,
-  name: string | undefined,
+  pastKeys: PastKeys,
+  planName: string | undefined,
   flags: UndoFlags,
   client: QuorateClient,
 ): Promise<void> {
@@ -233,18 +229,18 @@ async function carryOutAndCheck(
   if (hazardMessages.length > 0)
     throw new CommandError([
       ...hazardMessages,
-      `Nothing was changed. When you have dealt with this, add: ${confirmFlags(plan, flags).join(" ")}`,
+      `Nothing was changed. When you have dealt with this, add: ${missingConfirmFlags(plan, flags).join(" ")}`,
     ]);
   const writes = plan.steps.filter(isWrite);
   await requireWritableKeys(
     writes.map((step) => step.past),
     client,
   );
-  const retryHint = name === undefined ? "" : ` with: --plan ${name}`;
+  const retryHint = planName === undefined ? "" : ` with: --plan ${planName}`;
   if (writes.length > 0) printToStderr(`If this is interrupted, repeat it${retryHint || "."}`);
-  if (name !== undefined && (writes.some(({ live }) => live) || plan.alreadyWrittenSteps.length > 0))
+  if (planName !== undefined && (writes.some(({ live }) => live) || plan.alreadyWrittenSteps.length > 0))
     printToStderr(
-      `To take this undo back: ${revertUndoCommand(originalArgs(), plan.revisionBeforeUndo, past.source === "snapshot")}`,
+      `To take this undo back: ${revertUndoCommand(originalArgs(), plan.revisionBeforeUndo, pastKeys.source === "snapshot")}`,
     );
   if (writes.some(({ live }) => !live))
     printToStderr(
@@ -264,7 +260,7 @@ async function carryOutAndCheck(
       : finishedSteps.filter(isNotRestored);
   const failures = [
     ...[...Map.groupBy(unrestoredSteps, ({ action }) => action).values()].map(failureText),
-    ...past.gaps,
+    ...pastKeys.gaps,
   ];
   if (failures.length > 0) throw new CommandError(failures);
 }
@@ -276,12 +272,12 @@ async function carryOutAndCheck(
  */
 function failureText(steps: readonly UndoStep[]): string {
   const { action, past } = steps[0]!;
-  const keys = keyCountText(steps.length);
+  const countText = keyCountText(steps.length);
   if (action === "changed")
-    return `Left alone ${keys} that changed after the plan, such as ${past.keyText}. For a new plan, run the command without --plan and --yes.`;
+    return `Left alone ${countText} that changed after the plan, such as ${past.keyText}. For a new plan, run the command without --plan and --yes.`;
   const advice =
     action === "uncertain" ? " Give --as-of a revision, or carry out the plan of a dry run with --plan." : "";
-  return `${keys} didn't come back (skip-${action}): ${listKeyNames(steps)}.${advice}`;
+  return `${countText} didn't come back (skip-${action}): ${listKeyNames(steps)}.${advice}`;
 }
 
 /**
@@ -333,8 +329,8 @@ function parseNamespace(key: Uint8Array | undefined, flags: UndoFlags): Kubernet
 
 function namespaceSelection(namespace: KubernetesNamespace): KeySelection {
   const isKeyInNamespace = (key: Uint8Array): boolean => {
-    const parsed = parseRegistryKey(decodeUtf8(key), namespace.prefix);
-    return parsed !== undefined && isInNamespace(parsed, namespace.name);
+    const registryKey = parseRegistryKey(decodeUtf8(key), namespace.prefix);
+    return registryKey !== undefined && isInNamespace(registryKey, namespace.name);
   };
   return { range: prefix(namespace.prefix), has: isKeyInNamespace };
 }

@@ -50,6 +50,7 @@ export class ValueSpool implements Disposable {
   }
 }
 
+/** A key-value whose value is in the temporary file. The value is read from the file on each access. */
 class SpooledKeyValue implements KeyValue {
   readonly key: Uint8Array;
   readonly createRevision: number;
@@ -61,6 +62,7 @@ class SpooledKeyValue implements KeyValue {
   constructor(
     keyValue: KeyValue,
     private readonly file: ScratchFile,
+    /** The byte offset of the value in the file. */
     private readonly position: number,
   ) {
     // Copy the key. It is a view of a buffer that also holds values, and would keep that buffer in memory.

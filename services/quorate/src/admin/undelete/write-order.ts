@@ -50,13 +50,9 @@ interface TxnLimit {
   readonly bytes: number;
 }
 
-/**
- * The maximum shape of a nested transaction: 56 parts, each with 64 per-key transactions, each with 8
- * conditions. The three levels share the 128 operations that a cluster allows by default (56 + 64 + 8). See
- * `undo-writes.ts`.
- */
+/** The maximum size of each level of a nested transaction. The outer transaction has up to `parts` sub-transactions. Each of these has up to `keys` sub-transactions, one for each key. Each of those has up to `conditions` conditions. The three numbers add up to 128, the number of operations that a cluster allows by default. */
 export const NESTED_TXN_SHAPE = { parts: 56, keys: 64, conditions: 8 };
-/** The sizes of flat and of nested transactions, within the default limits of a cluster. */
+/** The most keys and bytes that an undo puts into a plain (flat) transaction, and into a nested one. Both fit the default limits of a cluster. */
 const FLAT_TXN_LIMIT: TxnLimit = { keys: 128, bytes: 1024 * 1024 };
 const NESTED_TXN_LIMIT: TxnLimit = {
   keys: NESTED_TXN_SHAPE.parts * NESTED_TXN_SHAPE.keys,
@@ -79,10 +75,10 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
   const nonKubernetesGroups = writes.filter(({ object }) => object === undefined).map((step) => [step]);
   const objectSteps = writes.filter(({ object }) => object !== undefined);
   const findOwnerStep = ownerFinder(objectSteps);
-  const owners = new Map(
+  const ownerStepsByStep = new Map(
     objectSteps.map((step) => [step, step.object!.owners.flatMap((owner) => findOwnerStep(owner) ?? [])]),
   );
-  const ownershipFamilies = groupByOwnership(objectSteps, owners).sort(
+  const ownershipFamilies = groupByOwnership(objectSteps, ownerStepsByStep).sort(
     (a, b) => familySortRank(a) - familySortRank(b),
   );
   const missingNamespaceNames = missingNamespaces(objectSteps);
@@ -93,7 +89,7 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
   // first.
   const ownerChainDepths = new Map<UndoStep, number>();
   for (const step of ownershipFamilies.flat()) {
-    const missingOwners = owners.get(step)!.filter(({ action }) => action === "create");
+    const missingOwners = ownerStepsByStep.get(step)!.filter(({ action }) => action === "create");
     ownerChainDepths.set(
       step,
       maxOf([0, ...missingOwners.map((owner) => (ownerChainDepths.get(owner) ?? 0) + 1)]),
@@ -102,41 +98,41 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
   const createsNamespace = ({ action, object }: UndoStep): boolean =>
     action === "create" && object!.path === "namespaces";
   const encryptedSteps = objectSteps.filter(({ object }) => object!.isEncrypted);
-  const lastSteps = new Set([
+  const finalStageSteps = new Set([
     ...encryptedSteps.filter(isInMissingNamespace),
     ...ownershipFamilies.filter((family) => family.some(createsNamespace)).flat(),
   ]);
   const groupsByStage: (UndoStep[][] | undefined)[] = [];
   for (const family of ownershipFamilies) {
-    const earlierSteps = family.filter((step) => !lastSteps.has(step));
-    const byStage = Map.groupBy(earlierSteps, (step) =>
+    const stepsBeforeFinalStage = family.filter((step) => !finalStageSteps.has(step));
+    const stepsByStage = Map.groupBy(stepsBeforeFinalStage, (step) =>
       isInMissingNamespace(step) ? Math.max(ownerChainDepths.get(step)! - 1, 0) : 0,
     );
-    for (const [stage, group] of byStage) (groupsByStage[stage] ??= []).push(group);
+    for (const [stage, group] of stepsByStage) (groupsByStage[stage] ??= []).push(group);
   }
   const [firstStage = [], ...laterStages] = Array.from(groupsByStage, (groups = []) =>
     packTransactions(groups, NESTED_TXN_LIMIT),
   );
-  const finalStage = packTransactions([[...lastSteps]], NESTED_TXN_LIMIT);
+  const finalStage = packTransactions([[...finalStageSteps]], NESTED_TXN_LIMIT);
 
   const createSteps = objectSteps.filter(({ action }) => action === "create");
-  const mayNeedOwner = (step: UndoStep): boolean => createSteps.some((other) => other !== step);
-  const ownerSteps = new Set([...owners.values()].flat());
-  const isSingleTxnWithoutChains =
+  const mayDependOnCreatedObject = (step: UndoStep): boolean => createSteps.some((other) => other !== step);
+  const ownerSteps = new Set([...ownerStepsByStep.values()].flat());
+  const isOneTxnWithoutMissingOwners =
     firstStage.length <= 1 && !ownerChainDepths.values().some((depth) => depth > 0);
-  const isSafeSecret = (step: UndoStep): boolean =>
+  const isSafelyOrderedSecret = (step: UndoStep): boolean =>
     step.object!.path === "secrets" &&
     !ownerSteps.has(step) &&
-    (isInMissingNamespace(step) ? finalStage.length === 1 : isSingleTxnWithoutChains);
+    (isInMissingNamespace(step) ? finalStage.length === 1 : isOneTxnWithoutMissingOwners);
   return {
     stages: [
       [...packTransactions(nonKubernetesGroups, FLAT_TXN_LIMIT), ...firstStage],
       ...laterStages,
       finalStage,
     ].filter((stage) => stage.length > 0),
-    owners,
+    owners: ownerStepsByStep,
     unsafe: {
-      encrypted: encryptedSteps.filter((step) => mayNeedOwner(step) && !isSafeSecret(step)),
+      encrypted: encryptedSteps.filter((step) => mayDependOnCreatedObject(step) && !isSafelyOrderedSecret(step)),
       tooLarge: ownershipFamilies
         .filter(
           (family) =>
@@ -154,12 +150,11 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
  * otherwise replace.
  */
 function familySortRank(family: readonly UndoStep[]): number {
-  const paths = family.map(({ object }) => object!.path);
-  // Namespaces and service accounts come first. A namespace that is being deleted must lose its
-  // `deletionTimestamp`, and Kubernetes deletes a token whose service account is missing.
-  if (paths.includes("namespaces") || paths.includes("serviceaccounts")) return 0;
-  if (paths.every((path) => PASSIVE_RESOURCES.includes(path))) return 1;
-  return paths.includes("persistentvolumeclaims") ? 2 : 3;
+  const resourcePaths = family.map(({ object }) => object!.path);
+  // Namespaces and service accounts are written first. If Kubernetes is deleting the namespace, restoring its key removes the `deletionTimestamp`. A service account must precede its tokens, because Kubernetes deletes a token whose service account is missing.
+  if (resourcePaths.includes("namespaces") || resourcePaths.includes("serviceaccounts")) return 0;
+  if (resourcePaths.every((path) => PASSIVE_RESOURCES.includes(path))) return 1;
+  return resourcePaths.includes("persistentvolumeclaims") ? 2 : 3;
 }
 
 /**
@@ -167,28 +162,28 @@ function familySortRank(family: readonly UndoStep[]): number {
  * its owners, and volume claims come as early as possible.
  */
 function groupByOwnership(
-  objects: readonly UndoStep[],
-  owners: ReadonlyMap<UndoStep, UndoStep[]>,
+  objectSteps: readonly UndoStep[],
+  ownerStepsByStep: ReadonlyMap<UndoStep, UndoStep[]>,
 ): UndoStep[][] {
-  const unionFindParents = new Map(objects.map((step) => [step, step]));
+  const unionFindParents = new Map(objectSteps.map((step) => [step, step]));
   const findRoot = (step: UndoStep): UndoStep => {
     let root = step;
     while (unionFindParents.get(root) !== root) root = unionFindParents.get(root)!;
     unionFindParents.set(step, root);
     return root;
   };
-  for (const step of objects)
-    for (const owner of owners.get(step)!) unionFindParents.set(findRoot(step), findRoot(owner));
+  for (const step of objectSteps)
+    for (const owner of ownerStepsByStep.get(step)!) unionFindParents.set(findRoot(step), findRoot(owner));
   const stepsOwnersFirst: UndoStep[] = [];
   const visited = new Set<UndoStep>();
-  const visit = (step: UndoStep): void => {
+  const appendAfterOwners = (step: UndoStep): void => {
     if (visited.has(step)) return;
     visited.add(step);
-    for (const owner of owners.get(step)!) visit(owner);
+    for (const owner of ownerStepsByStep.get(step)!) appendAfterOwners(owner);
     stepsOwnersFirst.push(step);
   };
-  for (const step of objects) if (step.object!.path === "persistentvolumeclaims") visit(step);
-  for (const step of objects) visit(step);
+  for (const step of objectSteps) if (step.object!.path === "persistentvolumeclaims") appendAfterOwners(step);
+  for (const step of objectSteps) appendAfterOwners(step);
   return [...Map.groupBy(stepsOwnersFirst, findRoot).values()];
 }
 
@@ -199,17 +194,17 @@ function groupByOwnership(
 function packTransactions(groups: readonly (readonly UndoStep[])[], limit: TxnLimit): UndoStep[][] {
   const transactions: UndoStep[][] = [];
   let currentTxnBytes = Infinity;
-  const appendSteps = (steps: readonly UndoStep[], size: number): void => {
-    if (currentTxnBytes + size > limit.bytes || transactions.at(-1)!.length + steps.length > limit.keys) {
+  const appendSteps = (steps: readonly UndoStep[], stepsBytes: number): void => {
+    if (currentTxnBytes + stepsBytes > limit.bytes || transactions.at(-1)!.length + steps.length > limit.keys) {
       transactions.push([]);
       currentTxnBytes = 0;
     }
     pushAll(transactions.at(-1)!, steps);
-    currentTxnBytes += size;
+    currentTxnBytes += stepsBytes;
   };
   for (const group of groups.filter((steps) => steps.length > 0)) {
-    const size = group.reduce((sum, step) => sum + estimateStepBytes(step), 0);
-    if (size <= limit.bytes && group.length <= limit.keys) appendSteps(group, size);
+    const groupBytes = group.reduce((sum, step) => sum + estimateStepBytes(step), 0);
+    if (groupBytes <= limit.bytes && group.length <= limit.keys) appendSteps(group, groupBytes);
     else {
       // Start a new transaction, so that the group's first part is as large as possible.
       currentTxnBytes = Infinity;

@@ -5,7 +5,7 @@ import { withClient } from "../../connection/connection";
 import { renderAuthStatus } from "./auth-output";
 import { printCall } from "../../connection/printed-call";
 
-const ROOT = "root";
+const ROOT_NAME = "root";
 
 /** `quorate auth …`, with the commands of `etcdctl auth`. */
 export function authCommand(): Command {
@@ -61,10 +61,10 @@ async function enableAuth(auth: ClusterAuth): Promise<void> {
   } catch (error) {
     if (!isFailure(error, "root-role-missing")) throw error;
   }
-  await auth.addRole(ROOT).catch((error: unknown) => {
+  await auth.addRole(ROOT_NAME).catch((error: unknown) => {
     if (!isFailure(error, "role-exists")) throw error;
   });
-  await auth.grantRole(ROOT, ROOT);
+  await auth.grantRole(ROOT_NAME, ROOT_NAME);
   await auth.enable();
 }
 

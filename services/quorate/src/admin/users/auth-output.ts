@@ -108,16 +108,16 @@ export function renderRole(
         permissions.map(({ access, range }) => [access, rangeText(range)]),
       );
     case "simple": {
-      const linesFor = (access: "read" | "write"): string[] =>
+      const permissionLinesFor = (access: "read" | "write"): string[] =>
         permissions
           .filter((permission) => permission.access === access || permission.access === "readwrite")
           .map(({ range }) => `\t${permissionLine(range)}`);
       const lines = [
         `Role ${printable(role)}`,
         "KV Read:",
-        ...linesFor("read"),
+        ...permissionLinesFor("read"),
         "KV Write:",
-        ...linesFor("write"),
+        ...permissionLinesFor("write"),
       ];
       return Buffer.from(`${lines.join("\n")}\n`);
     }
@@ -151,10 +151,7 @@ export function rangeText({ start, end }: KeyRange): string {
   return isOpenEnded(end) ? `[${key}, <open ended>` : `[${key}, ${Buffer.from(end).toString()})`;
 }
 
-/**
- * Formats the key range of a permission. Control characters are escaped. The exception is the zero byte that
- * starts the range of all keys, because etcdctl prints that byte raw, and it is not user input.
- */
+/** Formats the key range of a permission, with control characters escaped. The range of all keys is an exception: it starts with a zero byte, which etcdctl prints unescaped. Printing that byte is safe, because it doesn't come from user input. */
 function permissionLine(range: KeyRange): string {
   const text = rangeText(range) + prefixAnnotation(range);
   return text === "[\0, <open ended>" ? text : printable(text);

@@ -71,13 +71,13 @@ function grantPermissionCommand(dialect: Dialect): Command {
         role: string,
         accessText: string,
         key: Uint8Array,
-        end: Uint8Array | undefined,
+        rangeEnd: Uint8Array | undefined,
         flags: RangeFlags,
       ) => {
         const access = parseAccess(accessText);
         if (dialect === "quorate" && key.length === 0 && flags.all !== true)
           throw usageError("The key is empty. To grant every key, give '' --prefix --all.");
-        const range = permittedRange(key, end, flags);
+        const range = permittedRange(key, rangeEnd, flags);
         await printChange(flags, `Role ${role} updated`, (auth, options) =>
           auth.grantPermission(role, access, range, options),
         );
@@ -90,8 +90,8 @@ function revokePermissionCommand(): Command {
     clusterCommand("revoke-permission")
       .description("revoke a permission, for the same key or range as it was granted")
       .argument("<role>"),
-  ).action(async (role: string, key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags) => {
-    const range = permittedRange(key, end, flags);
+  ).action(async (role: string, key: Uint8Array, rangeEnd: Uint8Array | undefined, flags: RangeFlags) => {
+    const range = permittedRange(key, rangeEnd, flags);
     const keysText = rangeText({ ...range, start: key });
     const description = `${range.end === undefined ? "key" : "range"} ${keysText}`;
     await printChange(flags, `Permission of ${description} is revoked from role ${role}`, (auth, options) =>
@@ -115,8 +115,8 @@ function parseAccess(text: string): KeyAccess {
  * Returns the key range that a permission covers. As in etcdctl, an empty key means the key `\0`. With
  * `--prefix` or `--from-key`, an empty key means all keys.
  */
-function permittedRange(key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags): KeyRange {
-  if (end !== undefined) return keyRange(key.length === 0 ? "\0" : key, flags, end);
+function permittedRange(key: Uint8Array, rangeEnd: Uint8Array | undefined, flags: RangeFlags): KeyRange {
+  if (rangeEnd !== undefined) return keyRange(key.length === 0 ? "\0" : key, flags, rangeEnd);
   if (key.length > 0) return keyRange(key, flags);
   return flags.prefix || flags.fromKey ? everyKey() : exactly("\0");
 }

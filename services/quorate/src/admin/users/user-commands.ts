@@ -64,7 +64,7 @@ export function userCommand(): Command {
 }
 
 function addUserCommand(): Command {
-  interface Flags extends PasswordFlags {
+  interface AddUserFlags extends PasswordFlags {
     readonly newUserPassword?: string;
     readonly noPassword?: boolean;
   }
@@ -75,12 +75,12 @@ function addUserCommand(): Command {
   // Commander would treat `--no-password` as the negation of `--password`. But `--password` is unrelated: it
   // is the password of the user who runs the command.
   noPasswordOption.negate = false;
-  return interactiveOption(clusterCommand("add"))
+  return addInteractiveOptions(clusterCommand("add"))
     .description("add a user; the password is asked for if it is missing")
     .argument("<user>", "NAME or NAME:PASSWORD")
     .option("--new-user-password <password>", "password of the new user")
     .addOption(noPasswordOption)
-    .action(async (userArgument: string, flags: Flags) => {
+    .action(async (userArgument: string, flags: AddUserFlags) => {
       const { user, password } = await resolveNewUser(userArgument, flags);
       await printChange(flags, `User ${user} created`, (auth, options) =>
         auth.addUser(user, password, options),
@@ -89,7 +89,7 @@ function addUserCommand(): Command {
 
   async function resolveNewUser(
     userArgument: string,
-    { newUserPassword, noPassword: hasNoPassword = false, interactive = true }: Flags,
+    { newUserPassword, noPassword: hasNoPassword = false, interactive = true }: AddUserFlags,
   ): Promise<{ readonly user: string; readonly password: string | undefined }> {
     if (hasNoPassword) return { user: userArgument, password: undefined };
     if (newUserPassword) return { user: userArgument, password: newUserPassword };
@@ -119,9 +119,9 @@ function getUserCommand(): Command {
 async function printRolesOf(user: string, flags: OutputFlags): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
   const renderedRoles = await withClient(flags, async ({ auth }) => {
-    const names = await auth.rolesOf(user);
+    const roleNames = await auth.rolesOf(user);
     return await Promise.all(
-      names.map(async (role) => {
+      roleNames.map(async (role) => {
         const { result, header } = await withHeader((options) => auth.permissionsOf(role, options));
         return [textLine(""), renderRole(role, result, format, header)];
       }),
@@ -131,7 +131,7 @@ async function printRolesOf(user: string, flags: OutputFlags): Promise<void> {
 }
 
 function passwordCommand(): Command {
-  return interactiveOption(clusterCommand("passwd"))
+  return addInteractiveOptions(clusterCommand("passwd"))
     .description("change the password of a user, which ends the user's logins")
     .argument("<user>")
     .action(async (user: string, flags: PasswordFlags) => {
@@ -142,7 +142,7 @@ function passwordCommand(): Command {
     });
 }
 
-function interactiveOption(command: Command): Command {
+function addInteractiveOptions(command: Command): Command {
   return command
     .addOption(new Option("--interactive").hideHelp())
     .option("--no-interactive", "read the new password from standard input, like --interactive=false");
@@ -162,17 +162,17 @@ async function readNewPassword(user: string, isInteractive: boolean): Promise<st
 
 async function promptPasswordTwice(user: string): Promise<string> {
   const typedPasswords = await withTerminal(async (terminal) => {
-    const first = await terminal.promptSecret(`Password of ${user}: `);
-    return [first, await terminal.promptSecret(`Type password of ${user} again for confirmation: `)];
+    const firstEntry = await terminal.promptSecret(`Password of ${user}: `);
+    return [firstEntry, await terminal.promptSecret(`Type password of ${user} again for confirmation: `)];
   });
   if (typedPasswords === undefined)
     throw new CommandError(
       "There is no terminal to ask for the new password. Give it on standard input, with --interactive=false.",
       2,
     );
-  const [first = "", second] = typedPasswords;
-  if (first !== second) throw usageError("The two passwords are different.");
-  return first;
+  const [firstEntry = "", secondEntry] = typedPasswords;
+  if (firstEntry !== secondEntry) throw usageError("The two passwords are different.");
+  return firstEntry;
 }
 
 const PASSWORD_LINE_BYTES_MAX = 64 * 1024;

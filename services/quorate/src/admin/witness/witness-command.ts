@@ -6,16 +6,13 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, textLines } from "../../output/output-format";
 
-/**
- * The timeout for setting, moving or removing the witness. Testing the witness's new object store may take a
- * minute.
- */
-const CHANGE_TIMEOUT_MS = 90_000;
+/** The timeout for setting, moving or removing the witness. It is long, because the voters first test the new object store, which may take a minute. */
+const WITNESS_CHANGE_TIMEOUT_MS = 90_000;
 /**
  * How long the command waits for a witness change to take effect. The voters need only a few round trips to
  * learn of the change and to read the witness's object in the new store.
  */
-const EFFECT_TIMEOUT_MS = 5000;
+const TAKE_EFFECT_TIMEOUT_MS = 5000;
 const POLL_INTERVAL_MS = 100;
 
 /**
@@ -71,10 +68,10 @@ async function changeWitness(
   requestChange: (client: QuorateClient, timeoutMs: number) => Promise<void>,
 ): Promise<void> {
   const overview = await withClient(flags, async (client) => {
-    // Fail fast if there is no leader. The change request would wait for its whole timeout.
+    // Listing the members fails quickly if there is no leader. Without this check, the request to change the witness would wait for its whole long timeout.
     await client.members();
-    await requestChange(client, CHANGE_TIMEOUT_MS);
-    for (const deadline = systemClock.now() + EFFECT_TIMEOUT_MS; ; await pause(POLL_INTERVAL_MS)) {
+    await requestChange(client, WITNESS_CHANGE_TIMEOUT_MS);
+    for (const deadline = systemClock.now() + TAKE_EFFECT_TIMEOUT_MS; ; await pause(POLL_INTERVAL_MS)) {
       const currentOverview = await client.inspection.overview();
       const { state, faults = [] } = summarizeWitness(currentOverview.members) ?? {};
       const isChanging = (state === "changing" || state === "unknown") && faults.length === 0;
