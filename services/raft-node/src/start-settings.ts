@@ -87,7 +87,7 @@ export function checkStartSettings(settings: JoinSettings): string[] {
   return problems;
 }
 
-/** Checks `--initial-cluster-without`. */
+/** Validates `--initial-cluster-without`, the initial members that the others don't wait for. Returns the error messages. */
 export function checkOmittedMembers(
   omittedNames: readonly string[] | undefined,
   initialMembers: readonly Pick<InitialMember, "name">[],
@@ -102,7 +102,7 @@ export function checkOmittedMembers(
   return ["--initial-cluster-without leaves no majority of the initial members"];
 }
 
-/** Returns the role that this process requests when it joins a cluster that has no member of its name. */
+/** Returns the role that this process requests when it joins a cluster that has no member of its name. "return" requests no new role: the process may only replace the member of its name. */
 export function requestedRoleOf({
   join,
   spare,
@@ -116,21 +116,21 @@ export function requestedRoleOf({
 }
 
 /** Whether an element of `--initial-cluster` has the form NAME=ID. */
-export function hasGivenId(part: string): boolean {
-  return /=[0-9a-fA-F]+$/.test(part);
+export function hasGivenId(memberSpec: string): boolean {
+  return /=[0-9a-fA-F]+$/.test(memberSpec);
 }
 
 /**
  * Reads the `--initial-cluster` of a raft-node. An initial member with peer URLs gets the id that
  * `quorate member` would give it.
  */
-export function parseInitialMembers(parts: readonly string[], cluster: string): InitialMember[] {
-  const partsWithUrls = parts.filter((part) => part.includes("://"));
+export function parseInitialMembers(memberSpecs: readonly string[], cluster: string): InitialMember[] {
+  const specsWithUrls = memberSpecs.filter((part) => part.includes("://"));
   // The whole list goes into each derived id. So members that were started with different lists get different
   // ids, and don't mistake each other for members of the same cluster.
-  const sortedMemberList = parts.toSorted().join();
-  const membersWithoutUrls = parts
-    .filter((part) => !partsWithUrls.includes(part))
+  const sortedMemberList = memberSpecs.toSorted().join();
+  const membersWithoutUrls = memberSpecs
+    .filter((part) => !specsWithUrls.includes(part))
     .map((part) => {
       const [name = "", id] = part.split("=");
       return {
@@ -139,9 +139,9 @@ export function parseInitialMembers(parts: readonly string[], cluster: string): 
       };
     });
   const membersWithUrls =
-    partsWithUrls.length === 0
+    specsWithUrls.length === 0
       ? []
-      : withInitialMemberIds(parseInitialCluster(partsWithUrls.join()), cluster);
+      : withInitialMemberIds(parseInitialCluster(specsWithUrls.join()), cluster);
   return [...membersWithoutUrls, ...membersWithUrls].map((initialMember) => ({
     ...initialMember,
     id: initialMember.id as MemberId,

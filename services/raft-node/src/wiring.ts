@@ -74,13 +74,14 @@ import { awaitVerdict } from "./healing/query-leader";
 import type { HealRequest } from "./healing/heal-messages";
 
 export interface RunningNode extends MeasuredNode, Pick<RaftNode, "setReportProvider"> {
+  /** The number of this start of the member. */
   readonly incarnation: number;
   readonly readiness: Readiness;
   /** A health check that fails while the disk, or a thread that uses the disk, hangs. */
   readonly diskCheck: HealthCheck;
   /** Fails if a thread is stuck, which a restart cures. */
   readonly threadCheck: HealthCheck;
-  /** Whether a thread is in one long job. See {@link ThreadWatchdog.isBusy}. */
+  /** Whether a worker thread is blocked by one long job. See {@link ThreadWatchdog.isBusy}. */
   isBusy(): boolean;
   /**
    * Announces the coming stop to Raft. Call this as soon as the process is told to stop, because the services
@@ -99,7 +100,7 @@ export interface RunningNode extends MeasuredNode, Pick<RaftNode, "setReportProv
   isLeaderAtOtherSite(): boolean;
   /** Retains compacted history for the fan-out of this process. See {@link RaftNode.keepHistoryFrom}. */
   keepHistoryFrom: RaftNode["keepHistoryFrom"];
-  /** Asks the brokers whether another member has no subscription. See {@link RaftNode.probe}. */
+  /** Asks the brokers whether another member has lost its subscription, which means that it is down or disconnected. See {@link RaftNode.probe}. */
   probe(member: MemberId, settled: (isAbsent: boolean) => void): void;
   /** Returns another cluster of the same name that this member has detected, if any. */
   otherCluster(): OtherCluster | undefined;
@@ -108,12 +109,9 @@ export interface RunningNode extends MeasuredNode, Pick<RaftNode, "setReportProv
    * {@link RivalClusterMonitor} may tell the broker which peers to connect to.
    */
   mayBeClone(): boolean;
-  /**
-   * Stops this member from voting, at once. If the member has writes that the cluster lacks, that fact is
-   * sent to the other members as a timeline event.
-   */
+  /** Stops this member from voting, at once. If the member has writes that the cluster lacks, it records that in the cluster's timeline of events. */
   retire(hasOwnWrites: boolean): Promise<void>;
-  /** Whether no other member has this state. See {@link RaftNode.isOnlyCopy}. */
+  /** Whether this member has the only copy of the cluster's state. See {@link RaftNode.isOnlyCopy}. */
   isOnlyCopy(): boolean;
   /**
    * Notifies the other members of the corruption, and transfers the leadership. It closes no database,
@@ -139,30 +137,24 @@ export interface NodeEnvironment
   readonly removed: (why: string) => void;
   /** Called when the cluster is newer than this build: the process must exit. */
   readonly outdated: (why: string) => void;
-  /** Further directories with quarantined data, outside the raft-node's own. */
+  /** Directories with quarantined data that lie outside the raft-node's own data directory. */
   readonly quarantined?: readonly string[] | undefined;
 }
 
-const TICKS_PER_ELECTION = 10;
+const TICKS_PER_ELECTION_TIMEOUT = 10;
 /**
  * How long a member waits before it restarts for a failover. The response to the operator may pass through
  * this process and its broker, and must be sent before the restart.
  */
 const FAILOVER_RESTART_DELAY_MS = 300;
-/**
- * How long after the operator's confirmation a recovery counts as recent. After that, the member can't assume
- * that the former cluster is still without a leader.
- */
+/** An operator confirms a recovery when running `quorate recover`. For this long afterwards, the member assumes that the former cluster still has no leader. A later start must check that. */
 const RECENT_RECOVERY_MS = 60_000;
 /**
  * The timing of the probes between members. With these values, health checks detect a broken link between two
  * followers within ten seconds.
  */
 const PROBE_TIMING = { everyMs: 4000, responseTimeoutMs: 2000 };
-/**
- * The limits of the readiness check. A member that lags by no more than this catches up before a rolling
- * restart stops the next one.
- */
+/** The limits of the readiness check. A member is ready only if it lags by at most `lagEntriesMax` entries. So it catches up before a rolling restart stops the next member. */
 const READINESS_LIMITS = { lagEntriesMax: 1000, responseTimeoutMs: 1000 };
 
 /**
@@ -204,8 +196,7 @@ export async function startNode(
     report: (message) => lateBound.node?.reports.tell(message),
     meters,
   });
-  // The member's record file is migrated only now, because version 0.4.0 can't read the new format. So a
-  // start that rejects the data leaves them usable by that version.
+  // The member's record file is migrated to the current format only after the data have been opened. Version 0.4.0 can't read that format. If this start rejects the data, version 0.4.0 can thus still use them.
   migrateRecord(options.dataDir);
   const startHistory = await recordStart(
     options.dataDir,
@@ -233,7 +224,7 @@ export async function startNode(
       ? []
       : members.flatMap((member) => (hasEverStarted(member) ? [] : hexId(member.id)));
   };
-  const rivalMonitor = stack.use(
+  const rivalClusterMonitor = stack.use(
     new RivalClusterMonitor(
       { ...options, lineage },
       {
@@ -263,14 +254,13 @@ export async function startNode(
       },
     ),
   );
-  // A state from before a recovery still lists the lost voters, and querying them would only prolong the
-  // outage.
+  // The first start after a recovery doesn't query the other voters. Its state still lists the lost voters, and waiting for them would only prolong the outage.
   const isFirstStartAfterRecovery = precedesRecovery(lineage, openedData.membership);
-  if (!isNewMember && !isFirstStartAfterRecovery) await rivalMonitor.checkVoters();
+  if (!isNewMember && !isFirstStartAfterRecovery) await rivalClusterMonitor.checkVoters();
   const isRecentRecovery =
     isFirstStartAfterRecovery && Date.now() - recoveryConfirmedAt(lineage) < RECENT_RECOVERY_MS;
   if (!isNewMember && !isRecentRecovery && openedData.repairUntil === undefined)
-    await rivalMonitor.fenceWhileOldClusterRuns();
+    await rivalClusterMonitor.fenceWhileOldClusterRuns();
   await openedData.begin();
 
   const peerProber = stack.use(
@@ -303,8 +293,8 @@ export async function startNode(
     witness: () => node.witness.status,
     quarantinedWrites: () => quarantinedDirectories.writes,
     recovery: () => ({
-      command: rivalMonitor.quorumLoss && recoveryCommand(rivalMonitor.quorumLoss),
-      split: rivalMonitor.otherCluster?.split,
+      command: rivalClusterMonitor.quorumLoss && recoveryCommand(rivalClusterMonitor.quorumLoss),
+      split: rivalClusterMonitor.otherCluster?.split,
       missingVoters:
         expectedVoters.unmetVoterCount === undefined
           ? 0
@@ -332,17 +322,17 @@ export async function startNode(
     ...connections,
     waits: waitTimeHistograms,
     metrics: () => metrics.text(),
-    surroundings: () => rivalMonitor.surroundings,
-    isFenced: rivalMonitor.isFenced,
+    surroundings: () => rivalClusterMonitor.surroundings,
+    isFenced: rivalClusterMonitor.isFenced,
     failover: createFailoverHooks(environment),
     machine: () => ({
       ...collectMachineStatus(options, meters, diskSpace.last),
       process: describeProcess(connections.transport),
       credentials: credentialExpiries(),
-      otherCluster: rivalMonitor.otherCluster,
+      otherCluster: rivalClusterMonitor.otherCluster,
       dataDir: environment.host.dataDirOption,
       peerUrls: options.peerUrls,
-      vacated: rivalMonitor.surroundings.vacated?.map(({ url }) => url),
+      vacated: rivalClusterMonitor.surroundings.vacated?.map(({ url }) => url),
       lastEntry: node.raftStatus.last,
       histories: lineageIdentities,
       restoredRevision: lineage.origin?.revision,
@@ -365,7 +355,7 @@ export async function startNode(
   });
   Object.assign(lateBound, { node, timeline });
   node.start();
-  void rivalMonitor.run();
+  void rivalClusterMonitor.run();
   if (lineage.ancestors[0] !== undefined && !isNewMember) timeline.recovered(lineage.ancestors[0]);
   for (const writes of quarantinedDirectories.writes) {
     timeline.recordQuarantinedWrites(writes);
@@ -384,7 +374,7 @@ export async function startNode(
     threads: threadWatchdog,
     metrics,
     logger,
-    rivalMonitor,
+    rivalMonitor: rivalClusterMonitor,
     timeline,
     peerProber,
     owned: stack.move(),
@@ -406,6 +396,7 @@ function createFailoverHooks({
   };
 }
 
+/** Collects the status of this member and of the others in its cluster that answer, and the time of the newest write. */
 async function surveyMembers(
   node: RaftNode,
   timeline: Timeline,
@@ -446,21 +437,21 @@ function statusFromDisk(
 
 function openTimeline(
   options: NodeOptions,
-  data: OpenData,
+  openedData: OpenData,
   stack: AsyncDisposableStack,
   dependencies: Connections & { readonly raft: () => RaftStatus },
 ): Required<Pick<RaftNodeDependencies, "historyAges" | "timeline">> {
-  const { identity, incarnation } = data.start;
-  const file = stack.use(new TimelineFile({ ...options, ...identity }, systemClock));
-  const store: TimelineStore = new TimelineStore(incarnation, (isNew) =>
-    file.scheduleSave(() => store, isNew),
+  const { identity, incarnation } = openedData.start;
+  const timelineFile = stack.use(new TimelineFile({ ...options, ...identity }, systemClock));
+  const timelineStore: TimelineStore = new TimelineStore(incarnation, (isNew) =>
+    timelineFile.scheduleSave(() => timelineStore, isNew),
   );
-  store.add(file.read(data.position.revision));
+  timelineStore.add(timelineFile.read(openedData.position.revision));
   return {
-    historyAges: revisionAges(store.spans, Date.now()),
+    historyAges: revisionAges(timelineStore.spans, Date.now()),
     timeline: new Timeline(
       { ...identity, name: options.name, incarnation, version: QUORATE_BUILD },
-      { ...data, ...dependencies, store, clock: systemClock, wallClock: Date.now },
+      { ...openedData, ...dependencies, store: timelineStore, clock: systemClock, wallClock: Date.now },
     ),
   };
 }
@@ -557,7 +548,7 @@ function createRunningNode(
 function createNode(
   options: NodeOptions,
   { logger, tracer, removed, outdated, onCorrupt, rolledBack }: NodeEnvironment,
-  data: OpenData,
+  openedData: OpenData,
   connections: Connections &
     Pick<
       RaftNodeDependencies,
@@ -574,14 +565,14 @@ function createNode(
       | "isFenced"
     >,
 ): RaftNode {
-  return new RaftNode(raftNodeOptions(options, data.bootNonce), {
-    ...data,
+  return new RaftNode(raftNodeOptions(options, openedData.bootNonce), {
+    ...openedData,
     ...connections,
     clock: systemClock,
     wallClock: Date.now,
     scheduler: systemScheduler,
     raftScheduler: nextTickScheduler,
-    prng: electionPrng(options.memberId, data.bootNonce),
+    prng: electionPrng(options.memberId, openedData.bootNonce),
     logger,
     tracer,
     removed,
@@ -596,13 +587,13 @@ function createNode(
 }
 
 function raftNodeOptions(options: NodeOptions, bootNonce: number): RaftNodeOptions {
-  const tickMs = options.electionTimeoutMs / TICKS_PER_ELECTION;
+  const tickMs = options.electionTimeoutMs / TICKS_PER_ELECTION_TIMEOUT;
   const budget = memoryBudget(options.memoryLimit);
   return {
     raft: {
       ...RAFT_DEFAULTS,
       memberId: options.memberId,
-      electionTimeoutTicks: TICKS_PER_ELECTION,
+      electionTimeoutTicks: TICKS_PER_ELECTION_TIMEOUT,
       initialLeaderlessTicks: Math.floor(takeDowntimeMs(options.dataDir) / tickMs),
       logKeepEntries: options.logKeepEntries,
       logKeepBytesMax: options.logKeepBytes,

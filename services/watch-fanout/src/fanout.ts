@@ -115,10 +115,7 @@ export interface FanoutDependencies extends Pick<FeedFollowerDependencies, "pref
   readonly home?: HomeMember | undefined;
   /** The NATS connection to the subscribers of watches: gateways and applications. */
   readonly transport: Transport;
-  /**
-   * A separate NATS connection to the raft-nodes, so that slow subscribers don't delay the feed of applied
-   * events.
-   */
+  /** A separate NATS connection to the raft-nodes, so that slow subscribers don't delay the feed of applied events. */
   readonly feedTransport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
@@ -141,7 +138,7 @@ export interface FanoutDependencies extends Pick<FeedFollowerDependencies, "pref
   readonly buildStatusReport?: (streams: number, natsWatchers: readonly NamedWatchers[]) => string;
 }
 
-const QUEUE_GROUP = SERVICE_QUEUE.fanout;
+const NATS_QUEUE_GROUP = SERVICE_QUEUE.fanout;
 /**
  * The maximum number of watch commands in one request. The limit is high, because a subscriber that reopens a
  * stream sends one command for each of its watchers.
@@ -152,21 +149,22 @@ const COMMANDS_PER_REQUEST_MAX = BATCH_ENTRIES_FACTOR * LIST_ENTRIES_MAX;
  * four bytes.
  */
 const DECODED_COMMAND_BYTES = 48;
+/** The maximum number of deliveries (messages to a subscriber) that one watch stream may have unacknowledged. */
 const DELIVERIES_MAX = 256;
+/** The size limit for one item of a delivery. An item holds the events for one watcher. */
 const ITEM_BYTES_MAX = 256 * 1024;
 /**
  * The maximum number of in-memory events that are replayed to watchers in one step. A step takes a few
  * milliseconds, after which new events and other clients are served.
  */
 const REPLAY_EVENTS_MAX = 4096;
+/** The default limit for the bytes of large deliveries that the actor sends in one turn. */
 const DELIVERY_TURN_BYTES = 1024 * 1024;
-/**
- * A delivery counts as large if it exceeds the byte budget of one actor turn divided by this number (4 KiB by
- * default).
- */
+/** The byte limit of one turn, divided by this number, is the size above which a delivery counts as large. By default that is 4 KiB. */
 const LARGE_DELIVERIES_PER_TURN_MAX = 256;
+/** A watch stream is closed if its subscriber sends nothing for this long. */
 const STREAM_IDLE_TIMEOUT_MS = 6000;
-const TICK_MS = 1000;
+const ACTOR_TICK_INTERVAL_MS = 1000;
 /**
  * The flow-control window for changes that are published as plain NATS messages: the maximum bytes that the
  * broker hasn't confirmed yet.
@@ -177,11 +175,9 @@ const EVENT_WINDOW_BYTES = 4 * 1024 * 1024;
  * renewal. The Raft leader waits for the same time before it elects another fan-out.
  */
 const PUBLISHER_LEASE_MS = 3000;
-/**
- * The fixed cost that the fair scheduler charges for an application's request, in addition to the request's
- * size. It is roughly the bytes of memory that a waiting request takes.
- */
+/** Applications' requests wait in a fair queue, which weighs each request by its size plus this overhead. The overhead is roughly the memory that a waiting request takes. */
 const REQUEST_OVERHEAD_BYTES = 1024;
+/** The limits of the fair queue for applications' requests, in bytes: how much is handled in one turn, and how much may wait. */
 const APPLICATION_SCHEDULER_OPTIONS = {
   costPerTurn: 256 * REQUEST_OVERHEAD_BYTES,
   waitingCostMax: 16 * 1024 * REQUEST_OVERHEAD_BYTES,
@@ -211,7 +207,7 @@ export class Fanout {
   readonly #publisherCandidate: PublisherCandidate | undefined;
   #subscriptions: Subscription[] = [];
   #service: ServiceHandle | undefined;
-  #ticker: Timer | undefined;
+  #tickTimer: Timer | undefined;
   /** The revision from which the member in this process was last asked to retain history. */
   #retainedFromRevision: Revision | undefined;
 
@@ -220,7 +216,7 @@ export class Fanout {
     private readonly dependencies: FanoutDependencies,
   ) {
     const { feedTransport, transport, subjects, clock, scheduler, logger, tracer, tokens } = dependencies;
-    const clockWithoutPauses = withoutPauses(clock, TICK_MS);
+    const clockWithoutPauses = withoutPauses(clock, ACTOR_TICK_INTERVAL_MS);
     const homeMember = dependencies.home?.id;
     const countOpenWatchers = (): Map<string, number> => this.#actor.watchersByUser();
     this.#quotas = new WatcherQuotas(options.source.toString(16), {
@@ -349,7 +345,7 @@ export class Fanout {
     const { source } = this.options;
     this.#subscriptions = [
       transport.subscribe(subjects.watchOpen, (message) => this.#handleOpenRequest(message, false), {
-        queue: QUEUE_GROUP,
+        queue: NATS_QUEUE_GROUP,
         instance: this.#instanceOptions(subjects.watchOpen),
       }),
       transport.subscribe(subjects.watchOpenAt(source), (message) => this.#handleOpenRequest(message, false)),
@@ -358,7 +354,7 @@ export class Fanout {
       ),
       transport.subscribe(
         subjects.watchStream(source),
-        this.#catchingErrors((message) => this.#handleControlRequest(message, true)),
+        this.#withErrorGuard((message) => this.#handleControlRequest(message, true)),
       ),
     ];
     // Only a fan-out that may publish changes as NATS messages answers status requests about them. The status
@@ -368,20 +364,20 @@ export class Fanout {
         transport.subscribe(subjects.api("watch", "stream.events"), this.#jsonRequests.respondWithStatus),
       );
     this.#quotas.start();
-    this.#ticker = setAlignedInterval(clock, TICK_MS, () => this.#mailbox.tell({ kind: "tick" }));
+    this.#tickTimer = setAlignedInterval(clock, ACTOR_TICK_INTERVAL_MS, () => this.#mailbox.tell({ kind: "tick" }));
     this.#service = await transport.serve({
       name: SERVICE_NAME.fanout,
       version: QUORATE_VERSION,
       description:
         "Watch streams of a Quorate cluster: every change of the keys asked for, in order, from any revision.",
       metadata: { cluster: this.options.cluster },
-      queue: QUEUE_GROUP,
+      queue: NATS_QUEUE_GROUP,
       endpoints: [
         {
           name: "create",
           subject: subjects.api("watch", "create"),
           instance: this.#instanceOptions(subjects.api("watch", "create")),
-          handler: this.#catchingErrors((message) => this.#handleOpenRequest(message, true)),
+          handler: this.#withErrorGuard((message) => this.#handleOpenRequest(message, true)),
         },
       ],
     });
@@ -389,7 +385,7 @@ export class Fanout {
 
   async stop(): Promise<void> {
     for (const subscription of this.#subscriptions) subscription.unsubscribe();
-    this.#ticker?.cancel();
+    this.#tickTimer?.cancel();
     this.#quotas.close();
     this.#feedFollower.close();
     this.#historyReader.close();
@@ -401,10 +397,7 @@ export class Fanout {
     await this.#service?.stop();
   }
 
-  /**
-   * Returns what this fan-out announces in service discovery for a subject. A watch stream stays with the
-   * fan-out that opened it, so the state "spread" tells clients to open their next stream at another fan-out.
-   */
+  /** Returns what this fan-out announces in service discovery for a subject. The state "spread" means that the fan-out is ready, and that a client should open its next stream at another fan-out. That balances the load, because a stream stays with the fan-out that opened it. */
   #instanceOptions(subject: string): InstanceOptions {
     return {
       subjects: [subject],
@@ -439,10 +432,10 @@ export class Fanout {
    * has received everything published before it.
    */
   #flush(): void {
-    const report = (isConfirmed: boolean): void => this.#mailbox.tell({ kind: "flushed", isConfirmed });
+    const reportFlushResult = (isConfirmed: boolean): void => this.#mailbox.tell({ kind: "flushed", isConfirmed });
     this.dependencies.transport.flush().then(
-      () => report(true),
-      () => report(false), // the connection is down or broke, so published messages may be lost
+      () => reportFlushResult(true),
+      () => reportFlushResult(false), // the connection is down or broke, so published messages may be lost
     );
   }
 
@@ -478,7 +471,7 @@ export class Fanout {
   }
 
   /** Wraps a handler so that an exception fails only the request that has caused it. */
-  #catchingErrors(handler: (message: InboundMessage) => void): (message: InboundMessage) => void {
+  #withErrorGuard(handler: (message: InboundMessage) => void): (message: InboundMessage) => void {
     return (message) => {
       try {
         handler(message);
@@ -522,11 +515,7 @@ export class Fanout {
     else this.#mailbox.tell(request);
   }
 
-  /**
-   * Returns true if the subject that a watch should deliver to is an inbox of the request's sender. This
-   * keeps a stream from delivering to the subject of a service. A connection may use its own inbox prefix,
-   * outside Quorate's subjects.
-   */
+  /** Returns true if the watch's delivery subject is an inbox of the request's sender. The check keeps an application from directing a stream at the subject of a service. The prefix of the reply subject is accepted too, because a connection may have an inbox prefix of its own, outside Quorate's subjects. */
   #isInboxOf(reply: string, deliverSubject: string): boolean {
     const [replyPrefix] = reply.split(".", 1);
     const allowedInboxPrefixes = [`${ANONYMOUS_INBOX}.`, this.dependencies.subjects.inbox("")];
@@ -560,8 +549,7 @@ export class Fanout {
     { payload, reply }: InboundMessage,
     refuse = (): void => undefined,
   ): void => {
-    // A message without a reply subject doesn't reveal its sender. Such messages get two shared queues, so
-    // that a flood of stream closes doesn't delay the acknowledgements.
+    // A message without a reply subject doesn't reveal its sender, so it can't be queued by sender. Such messages share two queues: one for closing streams, and one for acknowledgements. A flood of closes then doesn't delay the acknowledgements.
     const isClose = request.kind === "control" && request.control.close;
     const anonymousFlow = isClose ? "closes" : "acknowledgements";
     const senderAddress = reply === undefined ? anonymousFlow : callerFromReplySubject(reply);

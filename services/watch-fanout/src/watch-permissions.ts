@@ -33,6 +33,7 @@ export interface Application {
 
 /** A node's response to a query for the users and roles. */
 export interface UsersResponse {
+  /** The encoded users and roles. */
   readonly users: Uint8Array;
   /**
    * True if the responding node had applied every write that the cluster had acknowledged, so the users and
@@ -71,7 +72,7 @@ const USERS_UNKNOWN_REFUSAL: Refusal = {
 export class WatchPermissions {
   readonly #rightsByApplication = new WeakMap<Application, WatchRights>();
   #encodedAuthState: Uint8Array | undefined;
-  #access = new AccessControl(INITIAL_AUTH_STATE);
+  #accessControl = new AccessControl(INITIAL_AUTH_STATE);
   #isAuthEnabledAtNode = false;
   /** The version of the users and roles in the latest message from the raft-node that sends the events. */
   #authVersionAtNode = 0;
@@ -84,7 +85,7 @@ export class WatchPermissions {
    * token is required if either of them reports that authentication is on.
    */
   get isAuthRequired(): boolean {
-    return this.#isAuthEnabledAtNode || this.#access.state.isEnabled;
+    return this.#isAuthEnabledAtNode || this.#accessControl.state.isEnabled;
   }
 
   /**
@@ -92,7 +93,7 @@ export class WatchPermissions {
    * must then wait until the fan-out has fetched the new version.
    */
   get areOutdated(): boolean {
-    return this.#authVersionAtNode > authVersionOf(this.#access.state);
+    return this.#authVersionAtNode > authVersionOf(this.#accessControl.state);
   }
 
   /** True if a linearizable read should confirm that the known users and roles are still right. */
@@ -101,12 +102,12 @@ export class WatchPermissions {
   }
 
   get hasUsers(): boolean {
-    return this.isAuthRequired || this.#access.state.users.size > 0;
+    return this.isAuthRequired || this.#accessControl.state.users.size > 0;
   }
 
-  /** The version of the users and roles that gateways must know before they pass on events. */
+  /** The fan-out's version of the users and roles. It is sent with events, and a gateway must know that version before it passes them on. */
   get stamp(): AuthStamp {
-    return { authVersion: authVersionOf(this.#access.state) };
+    return { authVersion: authVersionOf(this.#accessControl.state) };
   }
 
   /**
@@ -117,16 +118,13 @@ export class WatchPermissions {
     this.#authVersionAtNode = authVersion;
   }
 
-  /**
-   * Records the authentication state from each periodic position report of the raft-node that sends the
-   * events.
-   */
+  /** Records whether authentication is on, and the version of the users and roles. The followed raft-node reports both about once a second, together with its revision. */
   onPosition({ isAuthEnabled, authVersion }: FeedPosition): void {
     this.#isAuthEnabledAtNode = isAuthEnabled;
     this.#authVersionAtNode = authVersion;
     // A node that reports an older version either lags or was restored from a backup. A linearizable read
     // settles which.
-    this.#needsConfirmation = authVersion < authVersionOf(this.#access.state);
+    this.#needsConfirmation = authVersion < authVersionOf(this.#accessControl.state);
   }
 
   /** Updates the users and roles from a node's response, and returns whether they have changed. */
@@ -134,9 +132,9 @@ export class WatchPermissions {
     this.#needsConfirmation = false;
     if (this.#encodedAuthState !== undefined && equalBytes(users, this.#encodedAuthState)) return false;
     const state = decodeAuth(users);
-    if (!isCurrent && authVersionOf(state) < authVersionOf(this.#access.state)) return false;
+    if (!isCurrent && authVersionOf(state) < authVersionOf(this.#accessControl.state)) return false;
     this.#encodedAuthState = users;
-    this.#access = new AccessControl(state);
+    this.#accessControl = new AccessControl(state);
     return true;
   }
 
@@ -146,7 +144,7 @@ export class WatchPermissions {
    */
   checkNewWatch(application: Application, ranges: readonly KeyRange[]): Refusal | undefined {
     if (this.#isAuthEnabledAtNode && this.#encodedAuthState === undefined) return USERS_UNKNOWN_REFUSAL;
-    return toRefusal(this.#rightsOf(application).checkNewWatch(this.#access, ranges));
+    return toRefusal(this.#rightsOf(application).checkNewWatch(this.#accessControl, ranges));
   }
 
   /**
@@ -154,7 +152,7 @@ export class WatchPermissions {
    * watch them all.
    */
   checkOpenWatch(application: Application, ranges: readonly KeyRange[]): Refusal | undefined {
-    return toRefusal(this.#rightsOf(application).checkOpenWatch(this.#access, ranges));
+    return toRefusal(this.#rightsOf(application).checkOpenWatch(this.#accessControl, ranges));
   }
 
   /**
@@ -165,7 +163,7 @@ export class WatchPermissions {
   flowOf({ token, service }: Application, reply: string): StreamFlow {
     const { tokens } = this;
     const caller =
-      this.#access.state.isEnabled && authenticateCaller({ access: this.#access, tokens }, token);
+      this.#accessControl.state.isEnabled && authenticateCaller({ access: this.#accessControl, tokens }, token);
     return flowOfSender({
       caller: typeof caller === "object" ? caller : undefined,
       address: callerFromReplySubject(reply),
@@ -174,7 +172,7 @@ export class WatchPermissions {
   }
 
   userOf(application: Application): string | undefined {
-    return this.#rightsOf(application).currentUser(this.#access);
+    return this.#rightsOf(application).currentUser(this.#accessControl);
   }
 
   #rightsOf(application: Application): WatchRights {

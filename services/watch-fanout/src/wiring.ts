@@ -93,12 +93,12 @@ export async function startFanout(
       ],
     }),
   );
-  const connection = { ...CONNECTION_IDENTITY, scope: binding ?? { clusterIdentity } };
-  const clientConnection = { ...connection, endsDeniedRequests: true };
-  const transport = stack.use(await connectService(options, clientConnection, environment));
+  const connectionOptions = { ...CONNECTION_IDENTITY, scope: binding ?? { clusterIdentity } };
+  const clientConnectionOptions = { ...connectionOptions, endsDeniedRequests: true };
+  const transport = stack.use(await connectService(options, clientConnectionOptions, environment));
   startedComponents.transport = transport;
   const feedTransport = stack.use(
-    await connectService(options, { ...connection, purpose: "feed" }, environment),
+    await connectService(options, { ...connectionOptions, purpose: "feed" }, environment),
   );
   const fanoutId = randomBytes(8).readBigUInt64BE() as SourceId;
   const subjects = new Subjects(parseClusterName(options.cluster));
@@ -114,7 +114,7 @@ export async function startFanout(
     {
       ...options,
       source: fanoutId,
-      lineageMark: () => connection.scope.clusterIdentity?.mark,
+      lineageMark: () => connectionOptions.scope.clusterIdentity?.mark,
       windowBytesMax: options.windowBytesMax ?? memoryBudget(options.memoryLimit).eventWindowBytes,
       historyChunkBytes: HISTORY_CHUNK_BYTES,
       eventSubjects: options.eventSubjects === "on" || options.eventPrefixes !== undefined,

@@ -24,12 +24,10 @@ interface ChunkServerDependencies {
  * Further requests get no response, and their senders retry.
  */
 const SNAPSHOT_REQUESTS_MAX = 64;
+/** The same limit for the chunk requests of backups. */
 const BACKUP_REQUESTS_MAX = 32;
 
-/**
- * Creates the server that sends snapshot chunks to other members. A request's subject contains the
- * requester's id, which the broker's permissions prevent from being forged.
- */
+/** Creates the server that sends snapshot chunks to other members. It passes each request on to the applier. The requester's id is part of the request's subject, so the broker's permissions keep anyone from forging that id. */
 export function createSnapshotServer(
   { clusterId, memberId }: { readonly clusterId: bigint; readonly memberId: MemberId },
   { transport, subjects, applier, clock }: ChunkServerDependencies,
@@ -40,8 +38,8 @@ export function createSnapshotServer(
     const request = tryDecode(decodeSnapshotChunkRequest, payload);
     if (requesterId === undefined || request?.clusterId !== clusterId) return;
     const { clusterId: _, ...chunkRequest } = request;
-    const id = server.registerRequest(reply, startReadTimer(clock));
-    if (id !== undefined) applier.tell({ kind: "snapshot-read", id, to: requesterId, ...chunkRequest });
+    const requestId = server.registerRequest(reply, startReadTimer(clock));
+    if (requestId !== undefined) applier.tell({ kind: "snapshot-read", id: requestId, to: requesterId, ...chunkRequest });
   });
   return server;
 }
@@ -56,13 +54,13 @@ export function createBackupServer(
     const request = tryDecode(decodeBackupRequest, payload);
     if (request === undefined) return;
     if (request.kind === "close") return applier.tell({ ...request, kind: "backup-close" });
-    const id = server.registerRequest(reply, startReadTimer(clock));
-    if (id !== undefined) applier.tell({ ...request, kind: "backup-read", id });
+    const requestId = server.registerRequest(reply, startReadTimer(clock));
+    if (requestId !== undefined) applier.tell({ ...request, kind: "backup-read", id: requestId });
   });
   return server;
 }
 
-/** Returns a function that creates the headers with the time that has passed since this call. */
+/** Starts timing the read of a chunk. Returns a function that creates response headers, which state how long the read has taken. */
 function startReadTimer(clock: Clock): () => Headers {
   const beganAt = clock.now();
   return () => readTimeHeaders(clock.now() - beganAt);

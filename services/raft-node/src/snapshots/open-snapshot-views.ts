@@ -7,8 +7,9 @@ import type { ChunkReaderOptions } from "./chunk-reader";
 import { SnapshotView } from "./snapshot-view";
 
 export interface ChunkOptions {
-  /** Bytes of keys and values in a chunk. */
+  /** The maximum bytes of keys and values in one chunk. */
   readonly chunkBytesMax: number;
+  /** The flow-control window: how many chunks of one transfer may be in flight. */
   readonly windowChunks: number;
   /**
    * The memory budget for the chunks in flight, shared by all open snapshot views. Default: no shared limit,
@@ -18,13 +19,15 @@ export interface ChunkOptions {
 }
 
 interface OpenView {
+  /** The id of the snapshot or backup transfer that reads this view. */
   readonly transfer: number;
   readonly view: SnapshotView;
+  /** Closes the view if nobody reads it for `IDLE_TIMEOUT_MS`. */
   timer: Timer;
 }
 
 /** The maximum number of open snapshot views. Each view keeps old data on disk, and chunks in memory. */
-const VIEWS_MAX = 2;
+const OPEN_VIEWS_MAX = 2;
 /** A view that is not read for this long is closed. Receivers give up sooner. */
 const IDLE_TIMEOUT_MS = 30_000;
 
@@ -46,6 +49,7 @@ export class OpenSnapshotViews<Reader> {
       readonly state: AppliedState;
       readonly reports: ActorRef<ResponseFailedReport>;
       readonly clock: Clock;
+      /** Slows the production of chunks while the member is busy with clients. */
       readonly background?: BackgroundPace;
       /** Returns a view's current share of the memory for chunks. See {@link SnapshotView}. */
       readonly chunkBytes?: () => number;
@@ -65,11 +69,11 @@ export class OpenSnapshotViews<Reader> {
    */
   open(
     reader: Reader,
-    transfer: number,
+    transferId: number,
     selectRows: () => Omit<ChunkReaderOptions, "chunkBytesMax">,
   ): boolean {
-    this.#drop(reader);
-    if (this.#views.size >= VIEWS_MAX) return false;
+    this.#closeView(reader);
+    if (this.#views.size >= OPEN_VIEWS_MAX) return false;
     const { state, reports, background, chunkBytes } = this.dependencies;
     const { purpose } = this.options;
     const onReadError = (error: unknown): void => {
@@ -78,7 +82,7 @@ export class OpenSnapshotViews<Reader> {
     };
     try {
       const view = new SnapshotView(
-        { ...this.options, ...selectRows(), transfer },
+        { ...this.options, ...selectRows(), transfer: transferId },
         {
           store: state.store,
           position: state.stateMachine.position,
@@ -87,7 +91,7 @@ export class OpenSnapshotViews<Reader> {
           chunkBytes,
         },
       );
-      this.#views.set(reader, { transfer, view, timer: this.#startIdleTimer(reader) });
+      this.#views.set(reader, { transfer: transferId, view, timer: this.#startIdleTimer(reader) });
       return true;
     } catch (error) {
       reportResponseFailure(reports, `a ${purpose}`, error);
@@ -99,21 +103,21 @@ export class OpenSnapshotViews<Reader> {
    * Returns the reader's view for this transfer, and resets the view's idle timer. Returns `undefined` if
    * there is no such view.
    */
-  use(reader: Reader, transfer: number): SnapshotView | undefined {
+  use(reader: Reader, transferId: number): SnapshotView | undefined {
     const openView = this.#views.get(reader);
-    if (openView?.transfer !== transfer) return undefined;
+    if (openView?.transfer !== transferId) return undefined;
     openView.timer.cancel();
     openView.timer = this.#startIdleTimer(reader);
     return openView.view;
   }
 
-  close(reader: Reader, transfer: number): void {
-    if (this.#views.get(reader)?.transfer === transfer) this.#drop(reader);
+  close(reader: Reader, transferId: number): void {
+    if (this.#views.get(reader)?.transfer === transferId) this.#closeView(reader);
   }
 
   abort(reader: Reader): void {
-    const transfer = this.#drop(reader);
-    if (transfer !== undefined) this.onAborted?.(reader, transfer);
+    const transferId = this.#closeView(reader);
+    if (transferId !== undefined) this.onAborted?.(reader, transferId);
   }
 
   /** Called before a snapshot replaces the state. */
@@ -125,7 +129,7 @@ export class OpenSnapshotViews<Reader> {
     return this.dependencies.clock.setTimer(IDLE_TIMEOUT_MS, () => this.abort(reader));
   }
 
-  #drop(reader: Reader): number | undefined {
+  #closeView(reader: Reader): number | undefined {
     const openView = this.#views.get(reader);
     if (openView === undefined) return undefined;
     this.#views.delete(reader);

@@ -13,11 +13,13 @@ export interface SnapshotFetcherOptions {
   readonly windowChunks: number;
   /** The rate limit of the fetch, so that it doesn't delay Raft messages. */
   readonly bytesPerSecondMax: number;
-  /** The timeout of one request, and the time after which the fetch is given up. See {@link ChunkFetcher}. */
+  /** The timeout of one chunk request. The request is then sent again. */
   readonly responseTimeoutMs: number;
+  /** The time without a response after which the fetch is given up. See {@link ChunkFetcher}. */
   readonly giveUpMs: number;
 }
 
+/** Raft's instruction to fetch a snapshot from another member. */
 type FetchEffect = Extract<RaftEffect, { kind: "fetch-snapshot" }>;
 
 /**
@@ -26,6 +28,7 @@ type FetchEffect = Extract<RaftEffect, { kind: "fetch-snapshot" }>;
  * `next` <= `requested` <= `written` + `windowChunks`.
  */
 interface SnapshotFetchProgress {
+  /** Raft's instruction that started this fetch. It names the sender, the snapshot and the transfer id. */
   readonly fetch: FetchEffect;
   readonly chunks: ChunkFetcher;
   readonly startedAt: number;
@@ -36,10 +39,13 @@ interface SnapshotFetchProgress {
   total: number;
   /** Chunks that wait for an earlier chunk to arrive, by sequence number. */
   readonly outOfOrder: Map<number, Uint8Array>;
+  /** The total size of the chunks received so far. */
   bytes: number;
+  /** The rate limiter for this fetch. */
   readonly pacer: BytePacer;
   /** The size of the most recent chunk, which serves as the estimate for the next chunk. */
   chunkBytes: number;
+  /** Requests more chunks when the rate limiter's wait is over. */
   timer: Timer | undefined;
 }
 
@@ -54,7 +60,7 @@ const FAILURE_MESSAGES = {
  * as the applier writes.
  */
 export class SnapshotFetcher {
-  #transfer: SnapshotFetchProgress | undefined;
+  #currentFetch: SnapshotFetchProgress | undefined;
 
   constructor(
     private readonly options: SnapshotFetcherOptions,
@@ -90,15 +96,15 @@ export class SnapshotFetcher {
       chunkBytes: 0,
       timer: undefined,
     };
-    this.#transfer = progress;
+    this.#currentFetch = progress;
     logger.info("fetching a snapshot", { from: hexId(from), index: snapshot.index, transfer });
     applier.tell({ kind: "snapshot-stage", transfer, snapshot });
     this.#requestChunks(progress);
   }
 
-  discard(transfer: number): void {
-    if (this.#transfer?.fetch.transfer === transfer) this.#stop();
-    this.dependencies.applier.tell({ kind: "snapshot-discard", transfer });
+  discard(transferId: number): void {
+    if (this.#currentFetch?.fetch.transfer === transferId) this.#stop();
+    this.dependencies.applier.tell({ kind: "snapshot-discard", transfer: transferId });
   }
 
   close(): void {
@@ -108,17 +114,17 @@ export class SnapshotFetcher {
   handleReport(
     report: Extract<SnapshotReport, { kind: "snapshot-written" | "snapshot-staged" | "snapshot-rejected" }>,
   ): void {
-    const transfer = this.#transfer;
-    if (transfer?.fetch.transfer !== report.transfer) return;
+    const progress = this.#currentFetch;
+    if (progress?.fetch.transfer !== report.transfer) return;
     switch (report.kind) {
       case "snapshot-written":
-        transfer.written = report.chunks;
-        return this.#requestChunks(transfer);
+        progress.written = report.chunks;
+        return this.#requestChunks(progress);
       case "snapshot-rejected":
-        return this.#fail(transfer, report.why);
+        return this.#fail(progress, report.why);
       case "snapshot-staged": {
         const { clock, logger, raft } = this.dependencies;
-        const { fetch, bytes, total, startedAt } = transfer;
+        const { fetch, bytes, total, startedAt } = progress;
         this.#stop();
         const elapsedMs = Math.round(clock.now() - startedAt);
         logger.info("fetched a snapshot", {
@@ -133,26 +139,26 @@ export class SnapshotFetcher {
   }
 
   /** Requests as many chunks as the flow-control window and the rate limit allow. */
-  #requestChunks(transfer: SnapshotFetchProgress): void {
+  #requestChunks(progress: SnapshotFetchProgress): void {
     const { windowChunks } = this.options;
     const now = this.dependencies.clock.now();
-    while (transfer.requested < Math.min(transfer.written + windowChunks, transfer.total)) {
-      const waitMs = transfer.pacer.waitMs(now);
+    while (progress.requested < Math.min(progress.written + windowChunks, progress.total)) {
+      const waitMs = progress.pacer.waitMs(now);
       if (waitMs > 0) {
-        transfer.timer ??= this.dependencies.clock.setTimer(waitMs, () => {
-          transfer.timer = undefined;
-          if (transfer === this.#transfer) this.#requestChunks(transfer);
+        progress.timer ??= this.dependencies.clock.setTimer(waitMs, () => {
+          progress.timer = undefined;
+          if (progress === this.#currentFetch) this.#requestChunks(progress);
         });
         return;
       }
-      const sequence = transfer.requested;
-      transfer.requested += 1;
+      const sequence = progress.requested;
+      progress.requested += 1;
       // A chunk's expected size is charged to the rate limiter when the chunk is requested. Otherwise a whole
       // window of chunks would be requested in a burst, which would delay the sender's writes.
-      transfer.pacer.charge(0, now); // time spent stalled must not build up credit for a burst
-      transfer.pacer.charge(transfer.chunkBytes, now);
-      const expectedBytes = transfer.chunkBytes;
-      transfer.chunks.fetch(sequence, (outcome) => this.#onChunkFetched(transfer, outcome, expectedBytes));
+      progress.pacer.charge(0, now); // time spent stalled must not build up credit for a burst
+      progress.pacer.charge(progress.chunkBytes, now);
+      const expectedBytes = progress.chunkBytes;
+      progress.chunks.fetch(sequence, (outcome) => this.#onChunkFetched(progress, outcome, expectedBytes));
     }
   }
 
@@ -169,27 +175,27 @@ export class SnapshotFetcher {
     );
   }
 
-  #onChunkFetched(transfer: SnapshotFetchProgress, chunk: ChunkOutcome, expectedBytes: number): void {
-    if (transfer !== this.#transfer) return;
-    if (typeof chunk === "string") return this.#fail(transfer, FAILURE_MESSAGES[chunk]);
+  #onChunkFetched(progress: SnapshotFetchProgress, chunk: ChunkOutcome, expectedBytes: number): void {
+    if (progress !== this.#currentFetch) return;
+    if (typeof chunk === "string") return this.#fail(progress, FAILURE_MESSAGES[chunk]);
     const { clock, applier } = this.dependencies;
     const { sequence, encoded: bytes } = chunk;
-    transfer.pacer.charge(bytes.length - expectedBytes, clock.now());
-    transfer.bytes += bytes.length;
-    transfer.chunkBytes = bytes.length;
-    if (chunk.summary !== undefined) transfer.total = sequence + 1;
-    transfer.outOfOrder.set(sequence, bytes);
-    for (let nextChunk = transfer.outOfOrder.get(transfer.next); nextChunk !== undefined;) {
-      transfer.outOfOrder.delete(transfer.next);
-      transfer.next += 1;
-      applier.tell({ kind: "snapshot-write", transfer: transfer.fetch.transfer, chunk: nextChunk });
-      nextChunk = transfer.outOfOrder.get(transfer.next);
+    progress.pacer.charge(bytes.length - expectedBytes, clock.now());
+    progress.bytes += bytes.length;
+    progress.chunkBytes = bytes.length;
+    if (chunk.summary !== undefined) progress.total = sequence + 1;
+    progress.outOfOrder.set(sequence, bytes);
+    for (let nextChunk = progress.outOfOrder.get(progress.next); nextChunk !== undefined;) {
+      progress.outOfOrder.delete(progress.next);
+      progress.next += 1;
+      applier.tell({ kind: "snapshot-write", transfer: progress.fetch.transfer, chunk: nextChunk });
+      nextChunk = progress.outOfOrder.get(progress.next);
     }
   }
 
-  #fail(transfer: SnapshotFetchProgress, why: string): void {
+  #fail(progress: SnapshotFetchProgress, why: string): void {
     const { applier, raft, logger } = this.dependencies;
-    const { from, transfer: transferId, snapshot } = transfer.fetch;
+    const { from, transfer: transferId, snapshot } = progress.fetch;
     this.#stop();
     logger.warn("a snapshot could not be fetched", { from: hexId(from), index: snapshot.index, why });
     applier.tell({ kind: "snapshot-discard", transfer: transferId });
@@ -197,9 +203,9 @@ export class SnapshotFetcher {
   }
 
   #stop(): void {
-    const transfer = this.#transfer;
-    this.#transfer = undefined;
-    transfer?.timer?.cancel();
-    transfer?.chunks.giveUp();
+    const progress = this.#currentFetch;
+    this.#currentFetch = undefined;
+    progress?.timer?.cancel();
+    progress?.chunks.giveUp();
   }
 }

@@ -18,7 +18,7 @@ import { OpenSnapshotViews, type ChunkOptions } from "./open-snapshot-views";
 import type { ChunkReaderOptions } from "./chunk-reader";
 import type { SnapshotView } from "./snapshot-view";
 
-type Message<Kind> = Extract<SnapshotMessage, { kind: Kind }>;
+type SnapshotMessageOfKind<Kind> = Extract<SnapshotMessage, { kind: Kind }>;
 
 /** The part of the applier that handles snapshots and backups. */
 export class SnapshotHandler {
@@ -103,9 +103,9 @@ export class SnapshotHandler {
   }
 
   /**
-   * Returns the chunk size that divides the memory budget among all open views. The receivers, the main
-   * thread and the broker also buffer a fixed number of chunks, so smaller chunks save memory there too.
-   * Making a new view wait for budget instead would block a joining member for as long as a slow backup runs.
+   * Returns the chunk size that divides the memory budget among all open views. Smaller chunks also save memory at the receivers, the main thread and the broker, because each of them buffers a fixed number of chunks.
+   *
+   * A new view doesn't wait for free budget, because one slow backup could then block a joining member.
    */
   #computeChunkBytes({ chunkBytesMax, windowChunks, transferBytes = Infinity }: ChunkOptions): number {
     const openViewCount =
@@ -113,7 +113,7 @@ export class SnapshotHandler {
     return Math.min(chunkBytesMax, transferBytes / windowChunks / openViewCount);
   }
 
-  #openSnapshot({ to, transfer }: Message<"snapshot-open">): void {
+  #openSnapshot({ to, transfer }: SnapshotMessageOfKind<"snapshot-open">): void {
     const { state, reports } = this.dependencies;
     const { position, membership } = state.stateMachine;
     if (this.#snapshotViews.open(to, transfer, () => ({ columns: SNAPSHOT_COLUMNS })))
@@ -121,7 +121,7 @@ export class SnapshotHandler {
     else reports.tell({ kind: "snapshot-closed", to, transfer });
   }
 
-  #readSnapshot({ id, to, transfer, sequence, part }: Message<"snapshot-read">): void {
+  #readSnapshot({ id, to, transfer, sequence, part }: SnapshotMessageOfKind<"snapshot-read">): void {
     const respond = (chunk: Uint8Array | undefined): void =>
       this.dependencies.reports.tell({ kind: "snapshot-chunk", id, chunk });
     const view = this.#snapshotViews.use(to, transfer);
@@ -136,25 +136,26 @@ export class SnapshotHandler {
     view.request(sequence, onChunk, part);
   }
 
-  #readBackup({ id, transfer, sequence, since, sinceIndex, part }: Message<"backup-read">): void {
+  #readBackup({ id, transfer, sequence, since, sinceIndex, part }: SnapshotMessageOfKind<"backup-read">): void {
     const { state, reports } = this.dependencies;
     const respond = (chunk = encodeSnapshotGone(transfer, sequence)): void =>
       reports.tell({ kind: "backup-chunk", id, chunk });
-    const findView = (): SnapshotView | undefined =>
+    const findBackupView = (): SnapshotView | undefined =>
       this.#fullBackupViews.use(transfer, transfer) ?? this.#incrementalBackupViews.use(transfer, transfer);
     // A request for a later part of the first chunk must not open a new view, because the new view's first
     // chunk would have different bytes.
-    if (sequence === 0 && (part?.offset ?? 0) === 0 && findView() === undefined) {
+    if (sequence === 0 && (part?.offset ?? 0) === 0 && findBackupView() === undefined) {
       const views = since === 0 ? this.#fullBackupViews : this.#incrementalBackupViews;
-      views.open(transfer, transfer, () => backupRows(state, since, sinceIndex));
+      views.open(transfer, transfer, () => selectBackupRows(state, since, sinceIndex));
     }
-    const view = findView();
+    const view = findBackupView();
     if (view === undefined) respond();
     else view.request(sequence, respond, part);
   }
 }
 
-function backupRows(
+/** Selects the rows that a backup contains. With `sinceRevision` 0 it is a full backup, and otherwise an incremental one. */
+function selectBackupRows(
   { store, stateMachine }: AppliedState,
   sinceRevision: number,
   sinceIndex: number | undefined,

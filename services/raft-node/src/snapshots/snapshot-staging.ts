@@ -10,6 +10,7 @@ import type { AppliedState } from "../disk/applied-state";
 import type { SnapshotReport } from "../messages/snapshot-messages";
 
 interface IncomingSnapshot {
+  /** The id of the transfer that delivers this snapshot. */
   readonly transfer: number;
   readonly snapshot: SnapshotHead;
   /**
@@ -17,11 +18,15 @@ interface IncomingSnapshot {
    * number.
    */
   readonly waiting: Uint8Array[];
+  /** The staging database. `undefined` while it is being opened. */
   store: KeyValueStore<StateColumn> | undefined;
+  /** The number of chunks written so far. */
   chunks: number;
   /** The hash chain over the chunks that were written so far. */
   chain: Uint8Array;
+  /** The number of rows written so far. */
   rows: number;
+  /** The size of the keys and values written so far. */
   bytes: number;
 }
 
@@ -31,6 +36,7 @@ interface IncomingSnapshot {
  */
 export class SnapshotStaging {
   #incoming: IncomingSnapshot | undefined;
+  /** The id of the transfer whose snapshot is complete and checked ("sealed"), and ready to be installed. */
   #sealedTransferId: number | undefined;
 
   constructor(
@@ -90,10 +96,10 @@ export class SnapshotStaging {
   #writeChunk(
     incoming: IncomingSnapshot,
     store: KeyValueStore<StateColumn>,
-    bytes: Uint8Array,
+    encodedChunk: Uint8Array,
   ): string | undefined {
     try {
-      const chunk = decodeSnapshotChunk(bytes);
+      const chunk = decodeSnapshotChunk(encodedChunk);
       if (chunk === "gone" || chunk.sequence !== incoming.chunks) return "a chunk is out of order";
       incoming.chain = chainChunk(incoming.chain, chunk.rows);
       if (compareBytes(incoming.chain, chunk.chain) !== 0)
@@ -104,7 +110,7 @@ export class SnapshotStaging {
       // The sync of the last batch makes all earlier ones durable as well.
       batch.write({ sync: chunk.summary !== undefined });
       incoming.chunks += 1;
-      return chunk.summary === undefined ? undefined : this.#finish(incoming, store, chunk.summary);
+      return chunk.summary === undefined ? undefined : this.#verifyAndSeal(incoming, store, chunk.summary);
     } catch (error) {
       if (error instanceof DecodeError) return error.message;
       return reportResponseFailure(this.dependencies.reports, "a snapshot of another member", error);
@@ -114,9 +120,9 @@ export class SnapshotStaging {
   #putRows(
     incoming: IncomingSnapshot,
     batch: KeyValueBatch<StateColumn>,
-    bytes: Uint8Array,
+    encodedRows: Uint8Array,
   ): string | undefined {
-    for (const { column, keys, values } of decodeSnapshotRows(bytes)) {
+    for (const { column, keys, values } of decodeSnapshotRows(encodedRows)) {
       if (!isStateColumn(column)) return `column "${column}" is unknown: the sender may run a newer build`;
       for (let index = 0; index < keys.length; index += 1) {
         batch.put(column, keys[index]!, values[index]!);
@@ -127,7 +133,7 @@ export class SnapshotStaging {
     return undefined;
   }
 
-  #finish(
+  #verifyAndSeal(
     incoming: IncomingSnapshot,
     store: KeyValueStore<StateColumn>,
     summary: SnapshotSummary,
@@ -135,7 +141,7 @@ export class SnapshotStaging {
     const { transfer, snapshot, rows, bytes } = incoming;
     if (rows !== summary.rows || bytes !== summary.bytes)
       return `${rows} rows of ${bytes} bytes came, and ${summary.rows} of ${summary.bytes} were sent`;
-    // The position and the membership in the rows must be those that the leader has announced.
+    // The staged state must have the log position and the members that the leader announced for this snapshot.
     const { position, membership } = this.dependencies.state.stateMachineOn(store);
     const { index, term, revision, effectHash } = position;
     if (index !== snapshot.index || term !== snapshot.term) return `it is at index ${index} of term ${term}`;

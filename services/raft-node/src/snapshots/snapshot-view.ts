@@ -14,6 +14,7 @@ import type { BackgroundPace } from "../disk/background-pace";
 import { ChunkReader, type ChunkReaderOptions } from "./chunk-reader";
 
 export interface SnapshotViewOptions extends ChunkReaderOptions {
+  /** The id of the snapshot or backup transfer that reads this view. */
   readonly transfer: number;
   /** How many of the newest chunks are kept, in case the receiver requests them again. */
   readonly windowChunks: number;
@@ -21,6 +22,7 @@ export interface SnapshotViewOptions extends ChunkReaderOptions {
 
 interface ChunkRequest {
   readonly sequence: number;
+  /** The requested byte range of the chunk. `undefined` means the whole chunk. */
   readonly part: PartRange | undefined;
   readonly respond: (chunk: Uint8Array | undefined) => void;
 }
@@ -31,6 +33,7 @@ interface ChunkRequest {
  * because it keeps old data on disk.
  */
 export class SnapshotView implements Disposable {
+  /** The applied index and revision at which the view shows the state. */
   readonly position: AppliedPosition;
   readonly #chunkReader: ChunkReader;
   /**
@@ -43,6 +46,7 @@ export class SnapshotView implements Disposable {
    */
   readonly #requests: ChunkRequest[] = [];
   #producedChunkCount = 0;
+  /** The hash chain over all chunks produced so far. The receiver checks each chunk against it. */
   #chainHash = EMPTY_BYTES;
   #pauseTimer: Timer | undefined;
 
@@ -93,9 +97,9 @@ export class SnapshotView implements Disposable {
       this.#requests.shift();
       const oldestKeptSequence = this.#producedChunkCount - this.#recentChunks.length;
       const chunk = this.#recentChunks[request.sequence - oldestKeptSequence];
-      const isLast =
+      const isFinalChunk =
         this.#chunkReader.total !== undefined && request.sequence === this.#producedChunkCount - 1;
-      request.respond(chunk && encodeChunkPart(chunk, request.part, isLast));
+      request.respond(chunk && encodeChunkPart(chunk, request.part, isFinalChunk));
     }
   }
 
@@ -105,10 +109,10 @@ export class SnapshotView implements Disposable {
    * @returns False while rows are being loaded, and during a pause.
    */
   #produceUpTo(sequence: number): boolean {
-    // Requests may arrive out of order, but never by more than a window.
+    // A valid request is never more than one flow-control window ahead, so produce nothing for one that is.
     if (sequence >= this.#producedChunkCount + this.options.windowChunks) return true;
     while (sequence >= this.#producedChunkCount && this.#chunkReader.total === undefined) {
-      // The first chunk has the full size, because a backup looks for the state's revision in it.
+      // The first chunk is never made smaller to save memory, because a backup expects to find the state's revision in that chunk.
       const bytesMax = this.#producedChunkCount === 0 ? undefined : this.dependencies.chunkBytes?.();
       const columns = this.#pauseTimer === undefined ? this.#chunkReader.next(bytesMax) : undefined;
       if (columns === undefined) return false;

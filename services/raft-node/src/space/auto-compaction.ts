@@ -3,10 +3,10 @@ import type { Revision } from "@quorate/mvcc";
 
 export type AutoCompactionMode = "periodic" | "revision" | "space";
 
-/** How much history the leader keeps when it compacts by itself. See etcd's `--auto-compaction-*`. */
+/** How much history the leader keeps when it compacts automatically. See etcd's `--auto-compaction-*` flags. The mode "space" compacts only when space runs short, and always keeps the history of the last `keptMs`. */
 export type AutoCompaction = ScheduledCompaction | { readonly mode: "space"; readonly keptMs: number };
 
-/** etcd's modes, which compact by the clock. */
+/** The two auto-compaction modes of etcd. Both run on a timer, regardless of the store's size. */
 export type ScheduledCompaction =
   | { readonly mode: "periodic"; readonly periodMs: number }
   | { readonly mode: "revision"; readonly revisions: number; readonly everyMs: number };
@@ -22,17 +22,17 @@ export const PERIOD_MS_MIN = 1000;
  * one sample every 6 minutes.
  */
 export const PERIOD_MS_MAX = 10 * 365 * 24 * HOUR_MS;
-/** How often the mode "revision" checks (etcd: server/etcdserver/api/v3compactor/revision.go). */
-const REVISION_MODE_EVERY_MS = 5 * 60_000;
+/** How often the mode "revision" checks whether a compaction is due (etcd: server/etcdserver/api/v3compactor/revision.go). */
+const REVISION_MODE_INTERVAL_MS = 5 * 60_000;
 /**
  * The default minimum retention in the compaction mode "space". Kubernetes also keeps 5 minutes of history.
  */
 const SPACE_RETENTION_DEFAULT = "5m";
-/** Samples per period (etcd: v3compactor/periodic.go). */
+/** How often the mode "periodic" records the current revision between two compactions (etcd: v3compactor/periodic.go). */
 const SAMPLES_PER_PERIOD = 10;
 
 /**
- * Parses etcd's two flags. A bare number means hours, or revisions in the mode "revision".
+ * Parses `--auto-compaction-mode` and `--auto-compaction-retention`, as etcd does. A retention without a unit means hours, or revisions in the mode "revision".
  *
  * @returns `undefined` if auto-compaction is off (retention 0, except in the mode "space"). "invalid" if
  *   `retention` does not fit the mode.
@@ -44,7 +44,7 @@ export function parseAutoCompaction(
   const bareNumber = /^\d{1,15}$/.test(retention) ? Number(retention) : undefined;
   if (mode === "revision") {
     if (bareNumber === undefined) return "invalid";
-    return bareNumber === 0 ? undefined : { mode, revisions: bareNumber, everyMs: REVISION_MODE_EVERY_MS };
+    return bareNumber === 0 ? undefined : { mode, revisions: bareNumber, everyMs: REVISION_MODE_INTERVAL_MS };
   }
   const periodMs = bareNumber === undefined ? parseDurationMs(retention) : bareNumber * HOUR_MS;
   if (periodMs === 0) return mode === "space" ? { mode, keptMs: 0 } : undefined;
@@ -90,7 +90,7 @@ interface RevisionSample {
 /** Keeps the changes of the last period. Compacts once per period, or per hour if that is shorter. */
 class PeriodicSchedule implements CompactionSchedule {
   readonly everyMs: number;
-  readonly #intervalMs: number;
+  readonly #compactionIntervalMs: number;
   /**
    * The revision samples, oldest first. Of the samples that are at least one period old, only the newest is
    * kept.
@@ -103,8 +103,8 @@ class PeriodicSchedule implements CompactionSchedule {
     private readonly periodMs: number,
     startedAt: number,
   ) {
-    this.#intervalMs = Math.min(periodMs, HOUR_MS);
-    this.everyMs = this.#intervalMs / SAMPLES_PER_PERIOD;
+    this.#compactionIntervalMs = Math.min(periodMs, HOUR_MS);
+    this.everyMs = this.#compactionIntervalMs / SAMPLES_PER_PERIOD;
     this.#nextCompactionAt = startedAt + periodMs;
   }
 
@@ -124,7 +124,7 @@ class PeriodicSchedule implements CompactionSchedule {
 
   succeeded(revision: Revision, now: number): void {
     this.#compactedRevision = revision;
-    this.#nextCompactionAt = now + this.#intervalMs;
+    this.#nextCompactionAt = now + this.#compactionIntervalMs;
   }
 }
 
@@ -133,6 +133,7 @@ class RevisionSchedule implements CompactionSchedule {
   #compactedRevision = 0 as Revision;
 
   constructor(
+    /** How many of the newest revisions are kept. */
     private readonly revisions: number,
     readonly everyMs: number,
   ) {}

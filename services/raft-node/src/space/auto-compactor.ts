@@ -15,16 +15,16 @@ import { Ticker } from "../messages/ticker";
 export interface AutoCompactorDependencies {
   readonly schedule: CompactionSchedule;
   readonly raft: ActorRef<RaftMessage>;
+  /** Returns the member's current Raft status and applied position. */
   readonly view: () => NodeView;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 /**
- * Compacts the store while this member leads. It proposes a compaction like any client.
+ * Compacts the store on a schedule while this member is the leader. It proposes a compaction through Raft, as a client would.
  *
- * A refused or unanswered attempt is repeated at the next tick. Compacting twice to one revision is harmless,
- * so "already compacted" counts as success.
+ * A refused or unanswered attempt is repeated at the next tick. Compacting twice to one revision is harmless, so "already compacted" counts as success.
  */
 export class AutoCompactor {
   constructor(private readonly dependencies: AutoCompactorDependencies) {}
@@ -53,17 +53,17 @@ export class AutoCompactor {
 /**
  * Proposes a compaction up to `revision`.
  *
- * @param done Gets `undefined` if the store is compacted. Not called if the outcome is unknown.
+ * @param onOutcome Gets `undefined` if the store is compacted. Not called if the outcome is unknown.
  */
 export function proposeCompaction(
   raft: ActorRef<RaftMessage>,
   term: Term,
   revision: Revision,
-  done: (failure: string | undefined) => void,
+  onOutcome: (failure: string | undefined) => void,
 ): void {
-  const bytes = etcdserverpb.CompactionRequest.encode({ revision }).finish();
+  const encodedRequest = etcdserverpb.CompactionRequest.encode({ revision }).finish();
   raft.tell(
-    ownProposal(term, [{ kind: "compact", bytes }], (response) => done(decodeFailureReason(response))),
+    ownProposal(term, [{ kind: "compact", bytes: encodedRequest }], (response) => onOutcome(decodeFailureReason(response))),
   );
 }
 
@@ -87,8 +87,8 @@ export function createAutoCompactionTicker(
  * Returns why a compaction has failed, or `undefined` if the store is compacted, by this leader or by a
  * client.
  */
-function decodeFailureReason(bytes: Uint8Array): string | undefined {
-  const response = decodeNodeResponse(bytes);
+function decodeFailureReason(encodedResponse: Uint8Array): string | undefined {
+  const response = decodeNodeResponse(encodedResponse);
   if (response.kind === "refused") return response.refusal.reason;
   const [result] = response.results;
   if (result === undefined) return "no result";

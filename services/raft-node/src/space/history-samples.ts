@@ -21,23 +21,22 @@ export interface StoreSize {
   readonly revision: Revision;
   readonly compactRevision: Revision;
   readonly storedBytes: number;
-  /**
-   * The revision up to which a compaction would free space under the quotas of key prefixes. See
-   * `StoreCondition`.
-   */
+  /** Set while a key prefix is close to the history limit of its quota. A compaction up to this revision frees enough of that prefix's history. */
   readonly reliefRevision?: Revision | undefined;
 }
 
+/** The settings of the compaction mode "space". */
 export interface SpacePolicy {
   readonly quotaBytes: number;
   /** The minimum retention: younger history is never compacted. */
   readonly keptMs: number;
 }
 
-/** What a member knows about its store's history, as the input for the estimates below. */
+/** What a member knows about its store's history. It is used to estimate how much space a compaction would free. */
 export interface HistoryState {
-  /** Oldest first. */
+  /** Past samples of the store's revision and growth, oldest first. */
   readonly samples: readonly HistorySample[];
+  /** A sample of the store as it is now. */
   readonly present: HistorySample;
   readonly storedBytes: number;
   /** The size of the current keys and values, without history. 0 if that size has not been counted yet. */
@@ -45,17 +44,11 @@ export interface HistoryState {
   readonly compactRevision: Revision;
   /** The revision up to which compaction has deleted the rows. */
   readonly freedRevision: Revision;
-  /**
-   * The revision up to which a compaction would free space under the quotas of key prefixes. See
-   * `StoreCondition`.
-   */
+  /** Set while a key prefix is close to the history limit of its quota. A compaction up to this revision frees enough of that prefix's history. */
   readonly reliefRevision?: Revision | undefined;
 }
 
-/**
- * Compaction begins when the store reaches this fraction of its quota. That is before the warning, which
- * comes at 80%.
- */
+/** Compaction begins when the store reaches this fraction of its quota. That is before the operator is warned of a full store, at 80%. */
 export const COMPACTION_THRESHOLD = 0.75;
 /**
  * Each compaction frees this fraction of the quota in addition to what is needed, so that compactions are
@@ -67,7 +60,7 @@ const EXTRA_FREE_FRACTION = 0.05;
  * the last `ms` milliseconds are added to the store's size, capped at `fractionMax` of the quota.
  */
 const LOOKAHEAD = { ms: 1000, fractionMax: 0.15 };
-const SAMPLES_MAX = 1024;
+const HISTORY_SAMPLES_MAX = 1024;
 
 /**
  * Returns the revision to compact to now, if any. It is the oldest revision that is likely to free enough
@@ -112,8 +105,8 @@ export function estimateHistoryBytes(history: HistoryState): number {
  * retention.
  */
 export function estimateRetainedBytes(history: HistoryState, { keptMs }: SpacePolicy): number {
-  const youngBytes = estimateBytesWrittenSince(history, history.present.at - keptMs);
-  return history.storedBytes - Math.max(0, estimateHistoryBytes(history) - youngBytes);
+  const bytesWithinRetention = estimateBytesWrittenSince(history, history.present.at - keptMs);
+  return history.storedBytes - Math.max(0, estimateHistoryBytes(history) - bytesWithinRetention);
 }
 
 /**
@@ -133,12 +126,12 @@ export function nextCompactableAt(history: HistoryState, { quotaBytes, keptMs }:
  * Builds the initial history samples when a member starts. The store keeps no timestamps, so history of
  * unknown age is treated as written now.
  *
- * @param ages Oldest first.
+ * @param ages The known ages of past revisions, oldest first.
  */
 export function firstSamples(size: StoreSize, ages: readonly RevisionAge[], now: number): HistorySample[] {
   const { revision: newestRevision, compactRevision, storedBytes } = size;
   const knownAges = ages.filter(({ revision }) => revision > compactRevision && revision < newestRevision);
-  // After a crash, `ages` may include revisions that the state has not reached again.
+  // After a crash, the store may be behind the newest revisions in `ages`, until it has applied their entries again.
   knownAges.push({
     revision: newestRevision,
     ageMs: ages.find(({ revision }) => revision >= newestRevision)?.ageMs ?? 0,
@@ -165,23 +158,23 @@ export function withSample(
 ): HistorySample[] {
   const firstNeededIndex = samples.findLastIndex(({ revision }) => revision <= freedRevision);
   const remaining = [...samples.slice(Math.max(0, firstNeededIndex)), sample];
-  if (remaining.length <= SAMPLES_MAX) return remaining;
+  if (remaining.length <= HISTORY_SAMPLES_MAX) return remaining;
   // Dropping a sample leaves a gap in which the age of revisions is unknown, and that can delay a compaction.
   // Gaps among recent samples matter most, so the length of a gap is divided by its age.
-  const gapCost = (index: number): number =>
+  const relativeGapIfDropped = (index: number): number =>
     (remaining[index + 1]!.at - remaining[index - 1]!.at) / (1 + sample.at - remaining[index - 1]!.at);
-  let cheapestIndex = 1;
+  let indexToDrop = 1;
   for (let index = 2; index < remaining.length - 1; index += 1)
-    if (gapCost(index) < gapCost(cheapestIndex)) cheapestIndex = index;
-  return remaining.toSpliced(cheapestIndex, 1);
+    if (relativeGapIfDropped(index) < relativeGapIfDropped(indexToDrop)) indexToDrop = index;
+  return remaining.toSpliced(indexToDrop, 1);
 }
 
 /**
- * Estimates the bytes written since `time`. If that is before the first sample, only the bytes since that
+ * Estimates the bytes written since `sinceTime`. If that is before the first sample, only the bytes since that
  * sample count.
  */
-function estimateBytesWrittenSince({ samples, present }: HistoryState, time: number): number {
-  const baselineSample = samples.findLast(({ at }) => at <= time) ?? samples[0] ?? present;
+function estimateBytesWrittenSince({ samples, present }: HistoryState, sinceTime: number): number {
+  const baselineSample = samples.findLast(({ at }) => at <= sinceTime) ?? samples[0] ?? present;
   return present.writtenBytes - baselineSample.writtenBytes;
 }
 
@@ -198,16 +191,16 @@ type SampleField = "revision" | "writtenBytes";
 function interpolate(
   { samples, present }: HistoryState,
   inputAxis: SampleField,
-  value: number,
+  inputValue: number,
   outputAxis: SampleField,
 ): number {
-  const upperIndex = samples.findIndex((sample) => sample[inputAxis] >= value);
+  const upperIndex = samples.findIndex((sample) => sample[inputAxis] >= inputValue);
   const lowerSample = upperIndex === -1 ? samples.at(-1) : samples[upperIndex - 1];
   const upperSample = upperIndex === -1 ? present : samples[upperIndex]!;
-  if (lowerSample === undefined || upperSample[inputAxis] <= value) return upperSample[outputAxis];
+  if (lowerSample === undefined || upperSample[inputAxis] <= inputValue) return upperSample[outputAxis];
   return (
     lowerSample[outputAxis] +
-    ((upperSample[outputAxis] - lowerSample[outputAxis]) * (value - lowerSample[inputAxis])) /
+    ((upperSample[outputAxis] - lowerSample[outputAxis]) * (inputValue - lowerSample[inputAxis])) /
       (upperSample[inputAxis] - lowerSample[inputAxis])
   );
 }

@@ -7,11 +7,9 @@ import type { Command } from "@quorate/state-machine";
 import { decodeCommandBatch } from "@quorate/wire";
 
 const SAMPLED_KEYS_MAX = 64;
-const KEY_BYTES_MAX = 128;
-/**
- * A key is sampled each time `quotaFraction` of the quota was written, clamped to `bytesMin` and `bytesMax`.
- * So the 64 samples cover about a sixteenth (64/1024) of a small quota.
- */
+/** A sampled key is truncated to this length. */
+const SAMPLED_KEY_BYTES_MAX = 128;
+/** The number of written bytes between two sampled keys: `quotaFraction` of the quota, but at least `bytesMin` and at most `bytesMax`. With a small quota, the 64 samples thus represent writes of about a sixteenth of the quota. */
 const SAMPLE_SPACING = { quotaFraction: 1 / 1024, bytesMin: 1024, bytesMax: 256 * 1024 };
 
 type Put = Extract<RequestOp, { kind: "put" }>["request"];
@@ -33,21 +31,22 @@ export class HotPrefixSampler {
     this.#bytesUntilSample = this.#spacingBytes;
   }
 
-  /** The longest prefix or key that has more than half of the samples, if any. */
+  /** The longest key prefix (or whole key) that more than half of the sampled keys share, if there is one. */
   get name(): string | undefined {
-    const counts = new Map<string, number>();
+    const sampleCountByPrefix = new Map<string, number>();
     for (const key of this.#sampledKeys)
       for (let end = 1; end <= key.length; end += 1) {
         if (end < key.length && (end === 1 || key[end - 1] !== "/")) continue;
         const prefix = key.slice(0, end);
-        counts.set(prefix, (counts.get(prefix) ?? 0) + 1);
+        sampleCountByPrefix.set(prefix, (sampleCountByPrefix.get(prefix) ?? 0) + 1);
       }
-    let longest = "";
-    for (const [prefix, count] of counts)
-      if (2 * count > this.#sampledKeys.length && prefix.length > longest.length) longest = prefix;
-    return longest === "" ? undefined : keyText(binaryStringToBytes(longest));
+    let longestPrefix = "";
+    for (const [prefix, count] of sampleCountByPrefix)
+      if (2 * count > this.#sampledKeys.length && prefix.length > longestPrefix.length) longestPrefix = prefix;
+    return longestPrefix === "" ? undefined : keyText(binaryStringToBytes(longestPrefix));
   }
 
+  /** Samples the keys that these newly committed entries put. */
   committed(entries: readonly Entry[]): void {
     for (const { type, data } of entries) {
       if (this.#bytesUntilSample < data.length && type === "command") this.#sample(data);
@@ -59,7 +58,7 @@ export class HotPrefixSampler {
     for (const { key, value } of (tryDecode(decodeCommandBatch, data) ?? []).flatMap(findPuts)) {
       this.#bytesUntilSample -= key.length + value.length;
       for (; this.#bytesUntilSample < 0; this.#bytesUntilSample += this.#spacingBytes)
-        this.#sampledKeys.push(binaryString(key.subarray(0, KEY_BYTES_MAX)));
+        this.#sampledKeys.push(binaryString(key.subarray(0, SAMPLED_KEY_BYTES_MAX)));
     }
     this.#sampledKeys.splice(0, this.#sampledKeys.length - SAMPLED_KEYS_MAX);
     // Postpone the next sample. Otherwise every following entry without puts would be decoded.

@@ -34,10 +34,11 @@ export interface LeaderState {
  * needs no special rule.
  */
 export class QuotaMargin {
+  /** The term of the previous proposal. */
   #term: Term | undefined;
   /** True if the last proposal may change the alarms. */
   #mayChangeAlarms = false;
-  /** Until this index is applied, the applied alarms may differ from those at the end of the log. */
+  /** The log may have unapplied alarm changes up to this index. So the applied list of alarms can be trusted only once this index is applied. */
   #alarmsKnownFromIndex = 0;
 
   /**
@@ -56,18 +57,18 @@ export class QuotaMargin {
     if (this.#mayChangeAlarms || term !== this.#term) this.#alarmsKnownFromIndex = lastIndex;
     this.#term = term;
     const { storedBytes } = condition;
-    const isWithinMargin = storedBytes >= this.bytes.min && storedBytes < this.bytes.max;
-    const alarms = isWithinMargin ? condition.alarms.filter(({ type }) => type === "no-space") : [];
-    const commands = alarms.length > 0 ? tryDecode(decodeRawCommandBatch, proposed.data) : undefined;
+    const isSizeInBypassRange = storedBytes >= this.bytes.min && storedBytes < this.bytes.max;
+    const bypassableAlarms = isSizeInBypassRange ? condition.alarms.filter(({ type }) => type === "no-space") : [];
+    const commands = bypassableAlarms.length > 0 ? tryDecode(decodeRawCommandBatch, proposed.data) : undefined;
     this.#mayChangeAlarms = commands?.some(({ kind }) => kind === "alarm") ?? true;
-    // With outdated alarms, the entry could activate an alarm that an operator has just deactivated.
-    if (this.#mayChangeAlarms || appliedIndex < this.#alarmsKnownFromIndex || !commands?.some(mayUseMargin))
+    // Don't rewrite the proposal while the known alarms may be outdated. The rewritten entry could otherwise reactivate an alarm that an operator has just deactivated.
+    if (this.#mayChangeAlarms || appliedIndex < this.#alarmsKnownFromIndex || !commands?.some(mayBypassAlarm))
       return proposed;
-    return wrapInAlarmBypass(commands, alarms, proposed.requester);
+    return wrapInAlarmBypass(commands, bypassableAlarms, proposed.requester);
   }
 }
 
-function mayUseMargin({ kind, bytes }: RawCommand): boolean {
+function mayBypassAlarm({ kind, bytes }: RawCommand): boolean {
   return (kind === "txn" || kind === "lease-grant") && hasQuotaMarginFlag(bytes);
 }
 
@@ -85,7 +86,7 @@ function wrapInAlarmBypass(
   const deactivations = createAlarmCommands("deactivate");
   const activations = createAlarmCommands("activate");
   const rewrittenCommands = commands.flatMap((command) =>
-    mayUseMargin(command) ? [...deactivations, command, ...activations] : [command],
+    mayBypassAlarm(command) ? [...deactivations, command, ...activations] : [command],
   );
   const respond = (bytes: Uint8Array): void => {
     const decoded = decodeNodeResponse(bytes);

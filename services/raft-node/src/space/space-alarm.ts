@@ -49,8 +49,11 @@ const QUEUE_WORKER_QUOTA_FACTOR = 1.25;
  * limit for uncommitted entries. The workers of job queues may exceed it further: see {@link QuotaMargin}.
  */
 export class SpaceAlarm {
+  /** Lets the workers of job queues write beyond the quota while NOSPACE is active. */
   readonly margin: QuotaMargin;
+  /** Set while this member is the leader. */
   #leadership: { readonly term: Term; readonly established: boolean } | undefined;
+  /** The store's latest size and alarms. */
   #condition: StoreCondition;
   /** The alarm change that this leader has proposed last, until its outcome is known. */
   #pendingAlarmProposal: AlarmProposal | undefined;
@@ -73,7 +76,7 @@ export class SpaceAlarm {
     });
   }
 
-  /** Retries a refused proposal. */
+  /** Called periodically. Proposes the next key count or the clearing of the alarm again, in case Raft refused the last attempt. */
   tick(): void {
     this.#proposeKeyCountStep();
     this.#clearIfBelowQuota();
@@ -91,7 +94,7 @@ export class SpaceAlarm {
     this.#clearIfBelowQuota();
   }
 
-  /** Returns the alarm entry that must come directly before `data` in the log, if any. */
+  /** Returns an entry that activates NOSPACE if the proposal `data` would reach the quota. That entry must come directly before the proposal in the log. */
   entryBefore(data: Uint8Array, term: Term): ProposedEntry | undefined {
     if (term !== this.#leadership?.term || !this.#reachesQuota(data)) return undefined;
     const isAlarmActive =
@@ -105,10 +108,10 @@ export class SpaceAlarm {
 
   #reachesQuota(data: Uint8Array): boolean {
     const freeBytes = this.options.quotaBytes - this.#condition.storedBytes;
-    // Far below the quota, so the exact cost does not matter.
+    // Even in the worst case the proposal fits, so don't decode it to find its exact size.
     if (costOfBatchMax(data) < freeBytes) return false;
-    const cost = costOfBatch(data);
-    return cost > 0 && cost >= freeBytes;
+    const neededBytes = costOfBatch(data);
+    return neededBytes > 0 && neededBytes >= freeBytes;
   }
 
   get #spaceAlarms(): StoreCondition["alarms"] {

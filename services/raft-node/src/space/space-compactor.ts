@@ -15,7 +15,7 @@
  *
  * Young history alone can still fill the store, and then only refusing writes helps. The leader tells the
  * gateways how much space is left, and each of them refuses the clients that write most (see the gateway's
- * `history-guard.ts`). {@link SpaceCompactor.admit} is the leader's own check behind theirs.
+ * `history-guard.ts`). {@link SpaceCompactor.admit} is the leader's own check, for writes that the gateways let through.
  */
 import type { ActorRef, Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
@@ -40,13 +40,14 @@ import { costOfBatch, costOfBatchMax } from "./quota-cost";
 
 export interface SpaceCompactorDependencies {
   readonly raft: ActorRef<RaftMessage>;
+  /** Returns the member's current Raft status, applied position and alarms. */
   readonly view: () => NodeView;
   /**
    * Returns the size of the current keys and values, without history. 0 if that size has not been counted
    * yet.
    */
   readonly liveBytes: () => number;
-  /** The ages of some past revisions at start-up, read from the member's timeline file. */
+  /** The ages of some past revisions at start-up. They come from the timeline file, in which the member records when revisions were written. */
   readonly historyAges: readonly RevisionAge[];
   /**
    * Called on every member when the free space has changed noticeably. The leader passes it on to the
@@ -71,22 +72,14 @@ const SAMPLE_EVERY = { quotaFraction: 1 / 256, retentionFraction: 1 / 20 };
 const NOTIFY_CHANGE_FRACTION = 1 / 16;
 /** A compaction without a response, or one that failed, is proposed again after this time. */
 const COMPACTION_RETRY_MS = 2000;
-/**
- * A physical compaction that makes no progress for this long counts as failed. The next compaction starts it
- * again.
- */
+/** A physical compaction (the deletion of compacted rows) counts as failed if it makes no progress for this long. The next compaction restarts the deletion. */
 const COMPACTION_STALL_MS = 60_000;
-const LOG_EVERY_MS = 10 * 60_000;
-/**
- * A proposal counts as small if it takes at most this fraction of the free space. The leader admits small
- * proposals even when less than half of the reserved space (see `reservedStoreBytes`) is left.
- */
+/** The minimum time between two log messages about compactions with the same outcome. */
+const COMPACTION_LOG_INTERVAL_MS = 10 * 60_000;
+/** A proposal counts as small if it takes at most this fraction of the free space. The leader admits small proposals even when it refuses others. It refuses others when less than half of the space reserved for light writers is left (see `reservedStoreBytes`). */
 const SMALL_PROPOSAL_FRACTION = 1 / 64;
-/**
- * A proposal that is smaller than this fraction of the free space is admitted without a check, and isn't
- * counted in `#unappliedCost`.
- */
-const NEGLIGIBLE_FRACTION = 1 / 4096;
+/** A proposal that is smaller than this fraction of the free space is admitted without a check. Its size isn't added to the bytes in flight. */
+const NEGLIGIBLE_PROPOSAL_FRACTION = 1 / 4096;
 
 /**
  * Compacts old history when the store nears its quota. Every member samples the store's growth, but only the
@@ -94,21 +87,21 @@ const NEGLIGIBLE_FRACTION = 1 / 4096;
  */
 export class SpaceCompactor {
   #samples: HistorySample[];
-  #size: StoreSize;
+  #storeSize: StoreSize;
   #totalWrittenBytes: number;
+  /** The revision up to which compaction has deleted the rows. */
   #freedRevision: Revision;
   #lastCompactionProgressAt: number;
   /** The size of the store at the last call of `check`. */
   #bytesAtLastCheck = 0;
+  /** What the gateways were last told. `room` is the store's free space and history size. `roomAt` is the time at which enough history is old enough to be compacted. */
   #lastGatewayNotice: { readonly room: Omit<StoreCapacity, "waitMs">; readonly roomAt: number } | undefined;
   #lastProposedCompaction = { revision: 0, at: -Infinity };
+  /** When a successful and a failed compaction were last logged. */
   readonly #loggedAt = { success: -Infinity, failure: -Infinity };
-  /** The cost of the proposals that are not applied yet. */
+  /** The bytes that admitted but unapplied proposals will add to the store, and the term of those proposals. */
   #unappliedCost = { term: 0, bytes: 0 };
-  /**
-   * The quota cost of proposals that are answered, but not yet included in `#size`. The applier reports the
-   * responses first and the new size afterwards, so this field is set only between those two reports.
-   */
+  /** The bytes of proposals that are answered, but not yet included in the store's size. The applier reports the responses first and the new size afterwards. This field is set only between those two reports. */
   #uncountedBytes: number | undefined;
 
   constructor(
@@ -117,7 +110,7 @@ export class SpaceCompactor {
     size: StoreSize,
   ) {
     const at = dependencies.clock.now();
-    this.#size = size;
+    this.#storeSize = size;
     this.#freedRevision = size.compactRevision;
     this.#lastCompactionProgressAt = at;
     this.#samples = firstSamples(size, dependencies.historyAges, at);
@@ -138,8 +131,8 @@ export class SpaceCompactor {
   }
 
   applied(size: StoreSize): void {
-    const previousSize = this.#size;
-    this.#size = size;
+    const previousSize = this.#storeSize;
+    this.#storeSize = size;
     this.#uncountedBytes = undefined;
     this.#totalWrittenBytes += Math.max(0, size.storedBytes - previousSize.storedBytes);
     if (size.compactRevision > previousSize.compactRevision)
@@ -156,7 +149,7 @@ export class SpaceCompactor {
   /** Called after each step of physical compaction. */
   freed(storedBytes: number, freedRevision: Revision): void {
     const isCompactionDone = freedRevision > this.#freedRevision;
-    this.#size = { ...this.#size, storedBytes };
+    this.#storeSize = { ...this.#storeSize, storedBytes };
     this.#freedRevision = freedRevision;
     this.#lastCompactionProgressAt = this.dependencies.clock.now();
     if (isCompactionDone || this.#hasSizeChangedNoticeably) this.check();
@@ -168,7 +161,7 @@ export class SpaceCompactor {
    * the store.
    */
   check(): void {
-    this.#bytesAtLastCheck = this.#size.storedBytes;
+    this.#bytesAtLastCheck = this.#storeSize.storedBytes;
     this.#takeSampleIfDue();
     const history = this.#historyState();
     this.#notifyGateways(history);
@@ -191,20 +184,20 @@ export class SpaceCompactor {
     const { data, requester, expectedTerm: term } = proposal;
     const { quotaBytes } = this.policy;
     const freeBytes = this.#freeBytes;
-    if (data.length < NEGLIGIBLE_FRACTION * freeBytes) return proposal;
-    // A proposal of an earlier term may never be answered.
+    if (data.length < NEGLIGIBLE_PROPOSAL_FRACTION * freeBytes) return proposal;
+    // Start a new count in each term, because a proposal of an earlier term may never be answered.
     if (term > this.#unappliedCost.term) this.#unappliedCost = { term, bytes: 0 };
     const unappliedCost = this.#unappliedCost;
     const inFlightBytes = unappliedCost.bytes + (this.#uncountedBytes ?? 0);
     const freeBytesAfterInFlight = freeBytes - inFlightBytes;
-    // While the store is half empty, the exact cost doesn't matter.
+    // While the store is at least half empty, an estimate of the proposal's size is enough, so it isn't decoded.
     const isFarFromQuota = freeBytesAfterInFlight - costOfBatchMax(data) > quotaBytes / 2;
-    const cost = isFarFromQuota ? data.length : costOfBatch(data);
-    if (cost === 0) return proposal;
-    if (!isFarFromQuota && cost > SMALL_PROPOSAL_FRACTION * freeBytesAfterInFlight) {
+    const proposalBytes = isFarFromQuota ? data.length : costOfBatch(data);
+    if (proposalBytes === 0) return proposal;
+    if (!isFarFromQuota && proposalBytes > SMALL_PROPOSAL_FRACTION * freeBytesAfterInFlight) {
       const historyBytes = estimateHistoryBytes(this.#historyState());
       const isShortOfSpace =
-        freeBytesAfterInFlight - cost < reservedStoreBytes({ historyBytes, freeBytes }) / 2;
+        freeBytesAfterInFlight - proposalBytes < reservedStoreBytes({ historyBytes, freeBytes }) / 2;
       if (
         isShortOfSpace &&
         wouldCompactionHelp(historyBytes + inFlightBytes, quotaBytes) &&
@@ -212,10 +205,10 @@ export class SpaceCompactor {
       )
         return undefined;
     }
-    unappliedCost.bytes += cost;
+    unappliedCost.bytes += proposalBytes;
     const respond = (bytes: Uint8Array): void => {
-      unappliedCost.bytes -= cost;
-      if (this.#uncountedBytes !== undefined) this.#uncountedBytes += cost;
+      unappliedCost.bytes -= proposalBytes;
+      if (this.#uncountedBytes !== undefined) this.#uncountedBytes += proposalBytes;
       requester.respond(bytes);
     };
     return { ...proposal, requester: { ...requester, respond } };
@@ -230,25 +223,25 @@ export class SpaceCompactor {
   }
 
   get #freeBytes(): number {
-    return Math.max(0, this.policy.quotaBytes - this.#size.storedBytes);
+    return Math.max(0, this.policy.quotaBytes - this.#storeSize.storedBytes);
   }
 
   get #hasSizeChangedNoticeably(): boolean {
-    const bytesMin = Math.min(
+    const noticeableChangeBytes = Math.min(
       SAMPLE_EVERY.quotaFraction * this.policy.quotaBytes,
       NOTIFY_CHANGE_FRACTION * this.#freeBytes,
     );
-    return Math.abs(this.#size.storedBytes - this.#bytesAtLastCheck) > bytesMin;
+    return Math.abs(this.#storeSize.storedBytes - this.#bytesAtLastCheck) > noticeableChangeBytes;
   }
 
   #createCurrentSample(): HistorySample {
     const at = this.dependencies.clock.now();
-    return { at, revision: this.#size.revision, writtenBytes: this.#totalWrittenBytes };
+    return { at, revision: this.#storeSize.revision, writtenBytes: this.#totalWrittenBytes };
   }
 
   #historyState(): HistoryState {
     return {
-      ...this.#size,
+      ...this.#storeSize,
       samples: this.#samples,
       present: this.#createCurrentSample(),
       liveBytes: this.dependencies.liveBytes(),
@@ -291,14 +284,14 @@ export class SpaceCompactor {
 
   #compact(revision: Revision, now: number): void {
     const { raft, view, logger } = this.dependencies;
-    const isCompactionInFlight = this.#lastProposedCompaction.revision > this.#size.compactRevision;
+    const isCompactionInFlight = this.#lastProposedCompaction.revision > this.#storeSize.compactRevision;
     if (isCompactionInFlight && now - this.#lastProposedCompaction.at < COMPACTION_RETRY_MS) return;
     const { role, term } = view().raft;
     if (role !== "leader") return;
     this.#lastProposedCompaction = { revision, at: now };
     proposeCompaction(raft, term, revision, (failure) => {
       const outcome = failure === undefined ? "success" : "failure";
-      if (now - this.#loggedAt[outcome] < LOG_EVERY_MS) return;
+      if (now - this.#loggedAt[outcome] < COMPACTION_LOG_INTERVAL_MS) return;
       this.#loggedAt[outcome] = now;
       if (failure === undefined) logger.info("compacted the oldest history to make room", { revision });
       else logger.warn("automatic compaction failed, and will be repeated", { revision, failure });

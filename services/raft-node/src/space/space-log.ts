@@ -4,11 +4,9 @@ import { ALARM_NAMES } from "@quorate/protocol";
 import type { Alarm } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
 
-/**
- * The warning that the store is filling up is repeated after this time, or sooner if the store passes the
- * next of the `WARNING_FRACTIONS` of its quota.
- */
+/** How often the warning that the store is filling up is repeated. It is repeated sooner if the store's size passes another of the `WARNING_FRACTIONS`. */
 const WARNING_REPEAT_MS = 3_600_000;
+/** The fractions of the quota at which the warning is repeated at once. */
 const WARNING_FRACTIONS = [0.5, 0.8, 0.9];
 
 const ALARM_EXPLANATIONS: Readonly<Record<Alarm["type"], string>> = {
@@ -19,7 +17,8 @@ const ALARM_EXPLANATIONS: Readonly<Record<Alarm["type"], string>> = {
 
 /** Logs every change of the alarms, and warns a few times before the store is full. */
 export class SpaceLog {
-  #alarms: readonly Alarm[] = [];
+  #lastSeenAlarms: readonly Alarm[] = [];
+  /** When the last warning was logged. `level` is how many of the `WARNING_FRACTIONS` the store had passed then. */
   #lastWarning = { level: 0, at: -Infinity };
 
   constructor(
@@ -33,9 +32,9 @@ export class SpaceLog {
    * @param alarms The active alarms. On the first call, all of them count as newly raised.
    */
   logAlarmChanges(alarms: readonly Alarm[]): void {
-    const previousAlarms = this.#alarms;
+    const previousAlarms = this.#lastSeenAlarms;
     if (alarms.length === 0 && previousAlarms.length === 0) return;
-    this.#alarms = alarms;
+    this.#lastSeenAlarms = alarms;
     for (const { type, memberId } of subtractAlarms(previousAlarms, alarms))
       this.logger.info(`alarm ${ALARM_NAMES[type]} is cleared`, { alarmOf: hexId(memberId) });
     for (const { type, memberId } of subtractAlarms(alarms, previousAlarms))
@@ -53,12 +52,12 @@ export class SpaceLog {
     const { quotaBytes } = this;
     const warningLevel = WARNING_FRACTIONS.filter((fraction) => usedBytes > fraction * quotaBytes).length;
     if (warningLevel <= this.#lastWarning.level && now - this.#lastWarning.at < WARNING_REPEAT_MS) return;
-    const state = { usedBytes, quotaBytes, ...status };
-    if (spaceProblem(state, undefined) === undefined) return;
+    const spaceState = { usedBytes, quotaBytes, ...status };
+    if (spaceProblem(spaceState, undefined) === undefined) return;
     const growingPrefix = findGrowingPrefix();
-    const { text, remedy } = spaceProblem(state, growingPrefix)!;
+    const { text, remedy } = spaceProblem(spaceState, growingPrefix)!;
     this.#lastWarning = { level: warningLevel, at: now };
-    this.logger.warn(`${text}. ${remedy}`, { ...state, prefix: growingPrefix });
+    this.logger.warn(`${text}. ${remedy}`, { ...spaceState, prefix: growingPrefix });
   }
 }
 

@@ -20,12 +20,12 @@ interface StoreState {
  * A store can fill up between two ticks. So its size is also checked whenever it has changed by this fraction
  * of the quota.
  */
-const CHECK_EVERY_FRACTION = 0.01;
+const CHECK_AFTER_CHANGE_FRACTION = 0.01;
 /**
  * If automatic compaction is off, the status reports compaction "by clients" for this long after a client has
  * compacted the store.
  */
-const CLIENT_COMPACTION_MS = 3_600_000;
+const RECENT_CLIENT_COMPACTION_MS = 3_600_000;
 
 /**
  * Monitors the size of the store, and warns before the store is full. In the compaction mode "space" it also
@@ -38,11 +38,11 @@ export class SpaceMonitor {
   readonly #spaceLog: SpaceLog;
   #storedBytes: number;
   #bytesAtLastCheck = 0;
-  #compactedAt: number;
+  #lastCompactedAt: number;
 
   constructor(
     private readonly options: {
-      /** Infinity: no quota. */
+      /** The size limit of the store. Infinity means no limit. */
       readonly quotaBytes: number;
       readonly autoCompaction: AutoCompaction | undefined;
     },
@@ -60,7 +60,7 @@ export class SpaceMonitor {
     this.#hotPrefixSampler = new HotPrefixSampler(quotaBytes);
     this.#spaceLog = new SpaceLog(quotaBytes, dependencies.logger);
     this.#storedBytes = initialStore.condition.storedBytes;
-    this.#compactedAt = initialStore.position.compactRevision > 0 ? dependencies.clock.now() : -Infinity;
+    this.#lastCompactedAt = initialStore.position.compactRevision > 0 ? dependencies.clock.now() : -Infinity;
   }
 
   get status(): SpaceFacts {
@@ -79,7 +79,7 @@ export class SpaceMonitor {
 
   tick(): void {
     this.#compactor?.check();
-    this.#check();
+    this.#updateForecastAndWarn();
   }
 
   /**
@@ -102,7 +102,7 @@ export class SpaceMonitor {
   }
 
   compacted({ condition, freedRevision }: CompactionReport): void {
-    this.#compactedAt = this.dependencies.clock.now();
+    this.#lastCompactedAt = this.dependencies.clock.now();
     this.#compactor?.freed(condition.storedBytes, freedRevision);
     this.#onStoreChanged(condition);
   }
@@ -152,27 +152,27 @@ export class SpaceMonitor {
 
   #onStoreChanged({ storedBytes, alarms }: StoreCondition): void {
     this.#storedBytes = storedBytes;
-    if (Math.abs(storedBytes - this.#bytesAtLastCheck) > CHECK_EVERY_FRACTION * this.options.quotaBytes)
-      this.#check();
+    if (Math.abs(storedBytes - this.#bytesAtLastCheck) > CHECK_AFTER_CHANGE_FRACTION * this.options.quotaBytes)
+      this.#updateForecastAndWarn();
     this.#spaceLog.logAlarmChanges(alarms);
   }
 
-  #check(): void {
+  #updateForecastAndWarn(): void {
     if (!Number.isFinite(this.options.quotaBytes)) return;
     const now = this.dependencies.clock.now();
-    const bytes = this.#retainedBytes;
+    const retainedBytes = this.#retainedBytes;
     this.#bytesAtLastCheck = this.#storedBytes;
-    this.#forecast.recordSize(bytes, now);
+    this.#forecast.recordSize(retainedBytes, now);
     this.#spaceLog.warnIfFilling(
       this.#storedBytes,
-      this.#statusAt(bytes, now),
+      this.#statusAt(retainedBytes, now),
       () => this.#hotPrefixSampler.name,
       now,
     );
   }
 
   #statusAt(keptBytes: number, now: number): SpaceFacts {
-    const manualCompactionStatus = now - this.#compactedAt < CLIENT_COMPACTION_MS ? "clients" : "off";
+    const manualCompactionStatus = now - this.#lastCompactedAt < RECENT_CLIENT_COMPACTION_MS ? "clients" : "off";
     return {
       compaction: this.options.autoCompaction?.mode ?? manualCompactionStatus,
       keptBytes: Math.round(keptBytes),

@@ -6,7 +6,7 @@ import { pause, type Clock, type Timer } from "@quorate/base";
 import { inspectFileSystem } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
 
-/** The file's name in the data directory. */
+/** The name of the ballast file in the data directory. */
 export const BALLAST_FILE = "ballast";
 
 export interface BallastOptions {
@@ -33,8 +33,8 @@ const FREE_FRACTION_MAX = 1 / 4;
  * The ballast file is written and synced in steps of this size, so that a sync of the Raft log never waits
  * for more than one step.
  */
-const STEP_BYTES = 1024 * 1024;
-const STEP_PAUSE_MS = 20;
+const WRITE_STEP_BYTES = 1024 * 1024;
+const WRITE_STEP_PAUSE_MS = 20;
 
 /**
  * Reserves disk space in a file of random bytes beside the databases. A member exits when its disk is full,
@@ -97,9 +97,9 @@ export class Ballast implements AsyncDisposable {
     for (let { size } = await file.stat(); size < ballastBytes; { size } = await file.stat()) {
       if (this.#isStopped || (await this.#freeBytes()) < ballastBytes) return false;
       // Random bytes, because a file system can't compress them.
-      await file.write(randomFillSync(new Uint8Array(Math.min(STEP_BYTES, ballastBytes - size))));
+      await file.write(randomFillSync(new Uint8Array(Math.min(WRITE_STEP_BYTES, ballastBytes - size))));
       await file.datasync();
-      await pause(STEP_PAUSE_MS);
+      await pause(WRITE_STEP_PAUSE_MS);
     }
     return true;
   }

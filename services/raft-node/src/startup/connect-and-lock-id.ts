@@ -11,7 +11,7 @@ import { lockMemberId } from "./member-id-lock";
  * How long a graceful stop may wait for a new leader, in election timeouts. After that time Raft has aborted
  * the leadership transfer.
  */
-const TRANSFER_ELECTION_TIMEOUTS = 1;
+const LEADERSHIP_TRANSFER_ELECTION_TIMEOUTS = 1;
 
 export interface ConnectDependencies {
   readonly logger: Logger;
@@ -37,7 +37,7 @@ export interface Connections {
 
 /** How long a transfer of the leadership may take, in milliseconds. */
 export function leadershipTransferMs({ electionTimeoutMs }: NodeOptions): number {
-  return TRANSFER_ELECTION_TIMEOUTS * electionTimeoutMs;
+  return LEADERSHIP_TRANSFER_ELECTION_TIMEOUTS * electionTimeoutMs;
 }
 
 /**
@@ -52,8 +52,7 @@ export async function connectAndLockId(
   dependencies: ConnectDependencies,
 ): Promise<Connections> {
   const { status, transferLeadership } = dependencies;
-  // A follower leaves a broker in lame duck mode at once. A leader waits until the followers have
-  // reconnected, and then transfers the leadership, so that the new leader's messages reach them.
+  // Runs when the broker announces its shutdown (lame duck mode). A follower moves to another broker at once. A leader first gives the followers time to reconnect, so that a new leader's messages can reach them. Then it transfers the leadership.
   const prepareToLeaveBroker = async (): Promise<void> => {
     if (status()?.leader !== options.memberId) return;
     await pause(options.electionTimeoutMs / 2);

@@ -43,12 +43,12 @@ export function connectToBroker(
  */
 export async function announceCorruption(
   options: NodeOptions,
-  start: LogStart,
+  logStart: LogStart,
   why: string,
   dependencies: { readonly logger: Logger; readonly bootNonce: number },
 ): Promise<void> {
   const { logger, bootNonce } = dependencies;
-  const { incarnation, configuration, identity } = start;
+  const { incarnation, configuration, identity } = logStart;
   const { clusterId, memberId } = identity;
   try {
     await using transport = await connectToBroker(options, { purpose: "damage", waitMs: 0, logger });

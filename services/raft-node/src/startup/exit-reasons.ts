@@ -18,7 +18,7 @@ const UNUSABLE_PATH_CODES = ["EACCES", "EPERM", "EROFS", "ENOTDIR", "EISDIR", "E
  * Matches the messages of errors that mean a shortage of file descriptors, memory or threads. RocksDB and the
  * native library loader provide no error code for these.
  */
-const RESOURCE_SHORTAGE =
+const RESOURCE_SHORTAGE_PATTERN =
   /ENFILE|ENOMEM|EAGAIN|open files in system|cannot allocate memory|temporarily unavailable/i;
 
 /** Returns the exit code for a failed start. The code tells a supervisor whether a restart makes sense. */
@@ -40,13 +40,13 @@ export function startExitCode(error: Error): number {
   if (isBuildTooOld(error)) return EXIT.unsupportedVersion;
   if (hasCode(error, "storage-locked")) return EXIT.alreadyRunning;
   if (isDiskFull(error) || hasCode(error, "storage-write")) return EXIT.storageFailed;
-  if (RESOURCE_SHORTAGE.test(error.message)) return EXIT.storageFailed;
+  if (RESOURCE_SHORTAGE_PATTERN.test(error.message)) return EXIT.storageFailed;
   if (error instanceof ThreadStartError || error instanceof StorageError) return EXIT.dataDirectory;
   if (UNUSABLE_PATH_CODES.some((code) => hasCode(error, code))) return EXIT.dataDirectory;
   return hasCode(error, "invariant") ? EXIT.invariantBroken : EXIT.storageFailed;
 }
 
-/** Whether a newer build has written the log, the state or an entry. */
+/** Whether the error says that this build can't read the log, the state or an entry, because a newer build has written it. */
 export function isBuildTooOld(error: Error): boolean {
   return hasCode(error, "unsupported-version");
 }
@@ -60,7 +60,7 @@ function hasCode(error: Error, code: string): boolean {
  * errors from other threads arrive as copies without their class.
  */
 export function describeFatalError(
-  context: string,
+  messagePrefix: string,
   error: Error,
 ): { readonly text: string; readonly code: number } {
   const { name, message } = error;
@@ -69,6 +69,6 @@ export function describeFatalError(
     const text = `The disk is full. Free some space and start again. (${message})`;
     return { text, code: EXIT.storageFailed };
   }
-  const isInvariant = name === "InvariantError" || hasCode(error, "invariant");
-  return { text: `${context}: ${message}`, code: isInvariant ? EXIT.invariantBroken : EXIT.storageFailed };
+  const isInvariantViolation = name === "InvariantError" || hasCode(error, "invariant");
+  return { text: `${messagePrefix}: ${message}`, code: isInvariantViolation ? EXIT.invariantBroken : EXIT.storageFailed };
 }

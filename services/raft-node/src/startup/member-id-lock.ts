@@ -4,7 +4,7 @@ import type { MemberId } from "@quorate/raft";
 import { requestOnce, type Subscription, type Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 
-/** How long another process may take to answer, in milliseconds. */
+/** How long to wait for a response from another process with the same member id, in milliseconds. */
 const RESPONSE_TIMEOUT_MS = 1000;
 
 /**
@@ -14,9 +14,9 @@ export class MemberAlreadyRunningError extends Error {
   override readonly name = "MemberAlreadyRunningError";
   readonly code = "member-claimed";
 
-  constructor(memberId: MemberId, holder: string) {
+  constructor(memberId: MemberId, otherProcess: string) {
     super(
-      `Member ${hexId(memberId)} is already running (${holder}). Stop that process first; ` +
+      `Member ${hexId(memberId)} is already running (${otherProcess}). Stop that process first; ` +
         "two processes with one member id could acknowledge writes that are later lost.",
     );
   }
@@ -35,8 +35,8 @@ export async function lockMemberId(
 ): Promise<Subscription> {
   const { transport, subjects } = dependencies;
   const subject = subjects.claim(memberId);
-  const holder = await requestOnce(transport, subject, new Uint8Array(0), RESPONSE_TIMEOUT_MS);
-  if (holder !== undefined) throw new MemberAlreadyRunningError(memberId, decodeUtf8(holder));
+  const otherProcessResponse = await requestOnce(transport, subject, new Uint8Array(0), RESPONSE_TIMEOUT_MS);
+  if (otherProcessResponse !== undefined) throw new MemberAlreadyRunningError(memberId, decodeUtf8(otherProcessResponse));
   return transport.subscribe(subject, ({ reply }) => {
     if (reply !== undefined) transport.publish(reply, utf8(`process ${process.pid} on ${hostname()}`));
   });

@@ -32,13 +32,11 @@ export interface OpenDataDependencies {
   /** Directory of the compiled thread files. */
   readonly threadDirectory: string;
   readonly logger: Logger;
+  /** Receives each message that the log writer or the applier sends to the main thread. */
   readonly report: (report: LogWriterReport | ApplierReport) => void;
   /** Called when the log writer or the applier thread has died. The process must then exit. */
   readonly failed: (thread: "log writer" | "applier", error: Error) => void;
-  /**
-   * Called once the log was read. From then on `announce` can notify the other members of corruption,
-   * although the node isn't up yet.
-   */
+  /** Called once the log has been read. It gets a function that tells the other members about corruption, and that works although the node isn't running yet. */
   readonly logRead: (announce: (why: string) => Promise<void>) => void;
   /** The metrics that the worker threads record. */
   readonly meters: ThreadMeters;
@@ -48,13 +46,11 @@ export interface OpenDataDependencies {
 export interface OpenData extends OpenedState {
   readonly logWriter: ActorRef<LogWriterMessage>;
   readonly applier: ActorRef<ApplierMessage>;
-  /** The liveness signals of both threads, by name. */
+  /** The counters that show whether the log writer and the applier are alive, by thread name. */
   readonly pulses: Readonly<Record<string, ThreadPulse>>;
+  /** The contents of the log when it was opened. */
   readonly start: LogStart;
-  /**
-   * The entry that the log must reach again before the member may serve: the newest entry that the log has
-   * lost, or a recovery's entry that the log lacks.
-   */
+  /** The entry that the log must reach before the member may serve. It is either the newest entry that the log has lost, or the entry that records a recovery of the cluster. `undefined` if the log lacks neither. */
   readonly repairUntil: EntryId | undefined;
   /** A random 32-bit number that identifies this start of the process. */
   readonly bootNonce: number;
@@ -84,15 +80,15 @@ export async function openData(
   const logState = await logWriter.started();
   logCorruption(logState, logger);
   const bootNonce = randomInt(2 ** 32);
-  const announce = (why: string): Promise<void> =>
+  const notifyOfCorruption = (why: string): Promise<void> =>
     announceCorruption(options, logState.start, why, { logger, bootNonce });
-  dependencies.logRead(announce);
+  dependencies.logRead(notifyOfCorruption);
 
   const { thread, applier } = openState(options, logState.start, stack, dependencies);
   const state = await thread.started().catch(async (error: unknown) => {
     const { message } = error as Error;
     if (!isCorruption(error)) throw error;
-    await announce(message);
+    await notifyOfCorruption(message);
     const isOnlyVoter = logState.start.configuration.incoming.length <= 1;
     throw new CorruptStateError(message, isOnlyVoter && logState.start.compacted.index > 0);
   });
@@ -118,7 +114,8 @@ export async function openData(
   };
 }
 
-const CLEANUP_REMEDY =
+/** The advice that is logged when another program has changed the database files. */
+const CHANGED_FILES_REMEDY =
   "Exclude the data directory from cleanup jobs and logrotate: its *.log files hold the newest writes.";
 
 function openLog(
@@ -133,7 +130,7 @@ function openLog(
     { create: newLogContents, meters },
     {
       begun: incarnationPersisted.resolve,
-      filesChanged: (text) => logger.warn(text, { remedy: CLEANUP_REMEDY }),
+      filesChanged: (text) => logger.warn(text, { remedy: CHANGED_FILES_REMEDY }),
       report,
       failed: (error) => {
         incarnationPersisted.reject(error);
@@ -156,7 +153,7 @@ function initialLogContents({
   dataDir,
 }: NodeOptions): LogBootstrap {
   const logDirectory = join(dataDir, LOG_DIRECTORY);
-  // An earlier start may have ended while the engine created its first files.
+  // An earlier start may have crashed while RocksDB created its first files. Without the file CURRENT there is no database yet, so remove the leftovers.
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start
   if (!existsSync(join(logDirectory, "CURRENT"))) rmSync(logDirectory, { recursive: true, force: true });
   return {
@@ -171,11 +168,8 @@ function initialLogContents({
   };
 }
 
-/**
- * How long a process exit waits for the reader thread's current read. The limit is needed if the reader
- * thread was killed just before, and so never finishes its read.
- */
-const EXIT_WAIT_MS_MAX = 60_000;
+/** How long the exiting process waits for the reader thread to finish its current read. Without a limit it could wait for ever, if that thread has just been killed. */
+const READER_EXIT_WAIT_MS_MAX = 60_000;
 
 /**
  * Opens the applied state. Missing entries come from the log, or from a snapshot if the log does not go back
@@ -183,34 +177,34 @@ const EXIT_WAIT_MS_MAX = 60_000;
  */
 function openState(
   options: NodeOptions,
-  start: LogStart,
+  logStart: LogStart,
   stack: AsyncDisposableStack,
   { threadDirectory, logger, report, failed, meters }: OpenDataDependencies,
 ): { readonly thread: ApplierThread; readonly applier: ReaderFallback } {
   const readLock = new DatabaseReadLock();
   // If the process exits without an orderly stop, its threads end one after another. The reader must not use
   // the database after the applier thread has ended, because native code would crash.
-  const closeReadLock = (): void => readLock.close(EXIT_WAIT_MS_MAX);
+  const closeReadLock = (): void => readLock.close(READER_EXIT_WAIT_MS_MAX);
   process.on("exit", closeReadLock);
   stack.defer(() => void process.off("exit", closeReadLock));
   const applier = startApplier(
     threadDirectory,
     options,
-    { start, share: readLock, meters },
+    { start: logStart, share: readLock, meters },
     {
       report: (message) => {
-        fallback.onApplierReport(message);
+        applierWithReaderFallback.onApplierReport(message);
         report(message);
       },
       failed: (error) => failed("applier", error),
-      filesChanged: (text) => logger.warn(text, { remedy: CLEANUP_REMEDY }),
+      filesChanged: (text) => logger.warn(text, { remedy: CHANGED_FILES_REMEDY }),
     },
   );
   stack.defer(() => applier.close());
   const reader = startReader(threadDirectory, options, readLock, { report, logger });
   stack.defer(() => reader.close());
-  const fallback = new ReaderFallback({ applier, reader, clock: systemClock, scheduler: systemScheduler });
-  return { thread: applier, applier: fallback };
+  const applierWithReaderFallback = new ReaderFallback({ applier, reader, clock: systemClock, scheduler: systemScheduler });
+  return { thread: applier, applier: applierWithReaderFallback };
 }
 
 /** Logs corruption in the write-ahead log or the anchor file, which would otherwise be skipped silently. */

@@ -12,8 +12,9 @@ export interface ReadinessOptions {
   readonly responseTimeoutMs: number;
 }
 
-/** The checks of one member. */
+/** The readiness checks of one member. */
 export interface Readiness {
+  /** Checks the connection to the broker. */
   readonly broker: HealthCheck;
   /**
    * The checks of the member itself. Every process that contains the member shows them on its health
@@ -34,10 +35,7 @@ export function nodeReadiness(
     readonly status: () => Pick<NodeStatus, "leader" | "appliedIndex" | "commitIndex">;
     /** Whether the member serves clients, which requires a complete log and state. */
     readonly isServing: () => boolean;
-    /**
-     * Whether the member waits for the leader to create a new tie-breaker object in the witness store. See
-     * `NodeWitness`. Default: false.
-     */
+    /** Whether the member waits for the leader to create a new object at the witness, one that this member could claim. See `NodeWitness`. Default: false. */
     readonly awaitsRenewal?: () => boolean;
     readonly transport: Pick<Transport, "status" | "request">;
     readonly subjects: Pick<Subjects, "node">;

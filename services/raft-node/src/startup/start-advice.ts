@@ -11,7 +11,7 @@ import { countIndependentBrokers, type BrokerTlsSettings } from "@quorate/transp
 import type { NodeStatus } from "@quorate/wire";
 import type { NodeOptions } from "../options";
 
-const BROKER_TIMEOUT_MS = 2000;
+const BROKER_QUERY_TIMEOUT_MS = 2000;
 
 /**
  * Returns warnings for the operator of a member that has just started. Never throws, because no warning may
@@ -25,15 +25,15 @@ export async function collectStartAdvice(
   status: Pick<NodeStatus, "members" | "dbSizeBytes" | "witness">,
 ): Promise<Advice[]> {
   const voterCount = status.members.filter(hasVote).length;
-  const brokerCount = await countIndependentBrokers(options.natsUrl, BROKER_TIMEOUT_MS, options);
+  const brokerCount = await countIndependentBrokers(options.natsUrl, BROKER_QUERY_TIMEOUT_MS, options);
   const hasWitness = (options.witness ?? status.witness) !== undefined;
-  const candidates = [
+  const possibleAdvice = [
     voterCountAdvice(voterCount, hasWitness),
     options.autoHeal === true && !hasWitness ? healingAdvice(voterCount) : undefined,
     brokerCount === undefined ? undefined : brokerCountAdvice(voterCount, brokerCount),
     ...diskAdvice(options, status.dbSizeBytes),
   ];
-  return candidates.filter((advice) => advice !== undefined);
+  return possibleAdvice.filter((advice) => advice !== undefined);
 }
 
 /**

@@ -21,6 +21,7 @@ import { OnlyCopyError } from "../disk/corruption";
 
 /** The data that a starting member has read from its log, its anchor file and its applied state. */
 export interface StoredState {
+  /** The contents of the log when it was opened. */
   readonly start: LogStart;
   readonly anchor: AnchorLookup;
   /** The position of the applied state. */
@@ -36,7 +37,7 @@ export interface StartDecision {
   readonly incarnation: number;
   /** The newest known term and vote. */
   readonly hardState: HardState;
-  /** The newest entry that the log has lost. `undefined`: none. */
+  /** The newest entry that the log has lost, and must get back from the leader. `undefined` if the log has lost nothing. */
   readonly repairTarget: InitialAnchor["repairTarget"];
 }
 
@@ -80,18 +81,18 @@ function findLostEntry(
   position: AppliedPosition,
 ): InitialAnchor["repairTarget"] {
   const { at: lastEntry } = lastLogPosition(start);
-  const knownEntries: NonNullable<InitialAnchor["repairTarget"]>[] = [];
+  const onceWrittenEntries: NonNullable<InitialAnchor["repairTarget"]>[] = [];
   if (anchorRecord !== undefined) {
-    knownEntries.push({ at: anchorRecord.last, chain: anchorRecord.chain });
+    onceWrittenEntries.push({ at: anchorRecord.last, chain: anchorRecord.chain });
     // The anchor file has a later term than the log. So the log has lost the write that stored this term, and
     // all later writes. Any entries among those belong to this term.
     if (anchorRecord.term > start.hardState.term)
-      knownEntries.push({ at: { term: anchorRecord.term, index: 0 as LogIndex }, chain: undefined });
+      onceWrittenEntries.push({ at: { term: anchorRecord.term, index: 0 as LogIndex }, chain: undefined });
   }
-  const applied = { term: position.term, index: position.index } as EntryId;
-  if (logLacksEntry(start, applied))
-    knownEntries.push({ at: repairTargetFor(applied, lastEntry), chain: undefined });
-  return knownEntries
+  const lastAppliedEntry = { term: position.term, index: position.index } as EntryId;
+  if (logLacksEntry(start, lastAppliedEntry))
+    onceWrittenEntries.push({ at: repairTargetFor(lastAppliedEntry, lastEntry), chain: undefined });
+  return onceWrittenEntries
     .filter(({ at }) => !isAtLeastAsUpToDate(lastEntry, at))
     .reduce<InitialAnchor["repairTarget"]>(
       (furthest, entry) =>
@@ -106,19 +107,18 @@ function findLostEntry(
  */
 function logLacksEntry(start: LogStart, { term, index }: EntryId): boolean {
   const { compacted, termRuns } = start;
-  if (index < compacted.index) return false; // the state lags behind the log
-  const termRun = termRuns.findLast((first) => first.index <= index) ?? compacted;
-  return index > lastLogPosition(start).at.index || termRun.term !== term;
+  if (index < compacted.index) return false; // the entry was compacted, so only the state is behind
+  const firstEntryOfTerm = termRuns.findLast((first) => first.index <= index) ?? compacted;
+  return index > lastLogPosition(start).at.index || firstEntryOfTerm.term !== term;
 }
 
 /**
- * Returns the entry that the log must reach to hold `applied` again. Usually this is `applied` itself. But if
- * the lost write had replaced the end of the log, the old entries are back, and may look newer than
- * `applied`. The leader that replaced them had a later term than all of them, and committed `applied` with an
- * entry of that term. So the log must reach a later term.
+ * Returns the entry that the log must reach before it holds the applied entry again. Usually that is `applied` itself.
+ *
+ * There is one exception. The lost write may have overwritten the end of the log. The overwritten entries are then back, and may look newer than `applied`. The leader that overwrote them had a later term than all of them, and committed `applied` in that term. So the log must reach a later term than its present last entry.
  */
-function repairTargetFor(applied: EntryId, last: EntryId): EntryId {
-  return isAtLeastAsUpToDate(last, applied) ? ({ term: last.term + 1, index: 0 } as EntryId) : applied;
+function repairTargetFor(applied: EntryId, lastLogEntry: EntryId): EntryId {
+  return isAtLeastAsUpToDate(lastLogEntry, applied) ? ({ term: lastLogEntry.term + 1, index: 0 } as EntryId) : applied;
 }
 
 function newerHardState(
@@ -163,10 +163,10 @@ function expectSameHistory(
   anchoredEntryInLog: LogPosition | undefined,
 ): void {
   if (anchoredEntryInLog === undefined || chain === undefined) return;
-  const isReplaced = anchoredEntryInLog.at.term !== last.term && lastLogPosition(start).at.term > last.term;
-  const isRolledBack = anchoredEntryInLog.at.term !== last.term && lastLogPosition(start).at.term < last.term;
+  const isReplacedByLaterTerm = anchoredEntryInLog.at.term !== last.term && lastLogPosition(start).at.term > last.term;
+  const hasLostReplacement = anchoredEntryInLog.at.term !== last.term && lastLogPosition(start).at.term < last.term;
   const isSame = anchoredEntryInLog.at.term === last.term && chain === anchoredEntryInLog.chain;
-  if (isSame || isReplaced || isRolledBack) return;
+  if (isSame || isReplacedByLaterTerm || hasLostReplacement) return;
   throw corruptionError(dataDir, `entry ${last.index} of its log differs from the one that the anchor names`);
 }
 
@@ -182,11 +182,11 @@ function missingAnchorError(dataDir: string, corruptSlots: number): StorageCorru
   );
 }
 
-function lostEntriesError(dataDir: string, start: LogStart, lost: EntryId): StorageCorruptionError {
+function lostEntriesError(dataDir: string, start: LogStart, lostEntry: EntryId): StorageCorruptionError {
   const { at } = lastLogPosition(start);
   return new OnlyCopyError(
     `Cannot start from ${dataDir}: the log lost entries that were acknowledged. It ends at ${at.index} of term ${at.term}, and ` +
-      `once held ${lost.index} of term ${lost.term}. This member is the only one of its cluster, so no other member has these entries. ` +
+      `once held ${lostEntry.index} of term ${lostEntry.term}. This member is the only one of its cluster, so no other member has these entries. ` +
       "Restore the directory from a copy, or found a new cluster from a backup",
   );
 }

@@ -7,13 +7,13 @@ import * as z from "zod";
 import { bootId } from "../disk/boot-id";
 
 /** The stop marker. It is written when a member has stopped gracefully, and removed by its next start. */
-const STOP_FILE = "stopped.json";
+const STOP_MARKER_FILE = "stopped.json";
 
 /**
  * The format of the stop marker file. `boot` is the machine's boot id, and `at` is the stop time in monotonic
  * milliseconds since that boot.
  */
-const STOP_JSON = { format: 1, schema: z.object({ boot: z.string(), at: z.number() }) };
+const STOP_MARKER_FORMAT = { format: 1, schema: z.object({ boot: z.string(), at: z.number() }) };
 
 /**
  * Writes the stop marker file, which records when this member stopped hearing from a leader. Errors are
@@ -23,19 +23,16 @@ export async function writeStopMarker(directory: string): Promise<void> {
   const boot = bootId();
   if (boot === undefined) return;
   try {
-    await writeFile(join(directory, STOP_FILE), formatStoredJson(STOP_JSON, { boot, at: sinceBootMs() }));
+    await writeFile(join(directory, STOP_MARKER_FILE), formatStoredJson(STOP_MARKER_FORMAT, { boot, at: sinceBootMs() }));
   } catch {
     // The disk is full, or the directory is gone.
   }
 }
 
-/**
- * Returns for how many milliseconds this member has certainly had no contact with a leader, and removes the
- * stop marker. 0: it may have had contact just before it exited.
- */
+/** Returns how long this member has been stopped, in milliseconds, and removes the stop marker. During that time it has certainly heard from no leader. Returns 0 if the stop time is unknown. */
 export function takeDowntimeMs(directory: string): number {
-  const path = join(directory, STOP_FILE);
-  const marker = tryReadJsonFile(path, STOP_JSON);
+  const path = join(directory, STOP_MARKER_FILE);
+  const marker = tryReadJsonFile(path, STOP_MARKER_FORMAT);
   // If the marker can't be removed, a later start would wrongly rely on it. So an error here fails this
   // start.
   rmSync(path, { force: true });

@@ -17,14 +17,15 @@ export async function readIdentityFromDatabases(
 }
 
 /**
- * Reads the applied position, membership and auth state of a stopped member. For `compacted`, see
- * {@link openAppliedState}.
+ * Reads the applied position, membership and auth state of a stopped member.
+ *
+ * @param compactedIndex The last index that was compacted out of the log. See {@link openAppliedState}.
  */
 export async function inspectState(
   dataDir: string,
-  compacted: LogIndex,
+  compactedIndex: LogIndex,
 ): Promise<Pick<StateMachine, "position" | "membership" | "auth">> {
-  const state = await openAppliedState(dataDir, compacted);
+  const state = await openAppliedState(dataDir, compactedIndex);
   await using _storage = state.storage;
   const { position, membership, auth } = state.stateMachine;
   return { position, membership, auth };

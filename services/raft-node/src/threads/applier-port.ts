@@ -13,7 +13,8 @@ import type { ChannelCodec, Packed } from "./thread-channel";
 import { packLeases, readEntries, unpackLeases, writeEntries, type PackedLeases } from "./packing";
 import type { RecordReader, RecordWriter } from "./records";
 
-type Report<Kind> = Extract<ApplierReport, { kind: Kind }>;
+type ApplierReportOfKind<Kind> = Extract<ApplierReport, { kind: Kind }>;
+/** An applier report in the form in which it is cloned to the main thread. */
 type PackedReport =
   | Exclude<ApplierReport, { kind: "lease-list" }>
   | { readonly kind: "lease-list"; readonly term: Term; readonly packed: PackedLeases };
@@ -61,7 +62,7 @@ const MESSAGE_CODEC: ChannelCodec<ApplierMessage> = {
     switch (message.kind) {
       case "memory":
         return { value: message, transfer: [message.memory] };
-      case "history": // no copy needed: the request's buffer holds nothing else
+      case "history": // transferred without a copy, because the buffer holds only this request
         return { value: message, transfer: [message.request.buffer as ArrayBuffer] };
       case "snapshot-write":
         return { value: message, transfer: [message.chunk.buffer as ArrayBuffer] };
@@ -145,7 +146,7 @@ function readApply(record: RecordReader): ApplyMessage {
  * Encodes an "applied" report into shared memory. Returns false for the rare reports that have leases,
  * alarms, a membership change or a quota count in progress. Those are sent by structured clone instead.
  */
-function writeApplied(report: Report<"applied">, record: RecordWriter): boolean {
+function writeApplied(report: ApplierReportOfKind<"applied">, record: RecordWriter): boolean {
   const { position, condition, effectHashes } = report;
   if (report.leases.length > 0 || condition.alarms.length > 0 || report.membership !== undefined)
     return false;
@@ -220,7 +221,7 @@ function readResponses(record: RecordReader): ApplierReport {
   return { kind: "answers", responses };
 }
 
-function writeReadResponse({ id, index, bytes }: Report<"read-answer">, record: RecordWriter): boolean {
+function writeReadResponse({ id, index, bytes }: ApplierReportOfKind<"read-answer">, record: RecordWriter): boolean {
   if (bytes.length > COPIED_BYTES_MAX) return false;
   record.number(TAG_READ_RESPONSE);
   record.number(id);
@@ -229,7 +230,7 @@ function writeReadResponse({ id, index, bytes }: Report<"read-answer">, record: 
   return true;
 }
 
-function writeFeed({ span, batch, withoutPrevious, traces }: Report<"feed">, record: RecordWriter): boolean {
+function writeFeed({ span, batch, withoutPrevious, traces }: ApplierReportOfKind<"feed">, record: RecordWriter): boolean {
   if ((batch?.length ?? 0) > COPIED_BYTES_MAX) return false;
   record.number(TAG_FEED);
   record.number(span.prevRevision);
@@ -248,10 +249,7 @@ function writeFeed({ span, batch, withoutPrevious, traces }: Report<"feed">, rec
   return true;
 }
 
-/**
- * An arena that is used only for batches of watch events. A fan-out retains recent events, and would keep any
- * responses in the same arena chunk from being garbage collected.
- */
+/** The allocator for batches of watch events only. It cuts small arrays out of larger buffers. A fan-out caches recent events, which keeps their whole buffer alive. Responses in that buffer could then not be garbage collected. */
 const watchEventArena = new ByteArena();
 
 function readFeed(record: RecordReader): ApplierReport {
@@ -288,8 +286,8 @@ function packReport(report: ApplierReport): Packed {
     }
     case "lease-list": {
       const packed = packLeases(report.leases);
-      const transfer = [packed.ids.buffer, packed.numbers.buffer];
-      return { value: { kind: "lease-list", term: report.term, packed }, transfer };
+      const transferredBuffers = [packed.ids.buffer, packed.numbers.buffer];
+      return { value: { kind: "lease-list", term: report.term, packed }, transfer: transferredBuffers };
     }
     case "lease-keys": {
       const bytes = toExactSizeBuffer(report.keys.bytes);

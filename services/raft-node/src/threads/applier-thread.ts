@@ -26,15 +26,17 @@ export interface ApplierThreadData {
   readonly compacted: LogIndex;
   /** The last index of the log. */
   readonly logEnd: LogIndex;
+  /** The memory settings of the state's database. */
   readonly memory: StateMemory;
+  /** The memory budget of the cache of keys and values. */
   readonly cache: CacheBudget;
-  /** Memory counts as full if the heap's headroom is below this many bytes. */
+  /** Memory counts as full if the heap can grow by fewer than this many bytes. */
   readonly headroomBytesMin: number;
   /**
    * The shared memory of the `DatabaseReadLock`, through which the reader thread gets access to the state.
    */
   readonly share: SharedArrayBuffer;
-  /** See {@link ThreadMeters.memory}. */
+  /** The shared memory in which this thread records its metrics. See {@link ThreadMeters.memory}. */
   readonly meters: SharedArrayBuffer;
   readonly options: Omit<ApplierOptions, "mayHaveAppliedUpTo"> & ChunkOptions;
 }

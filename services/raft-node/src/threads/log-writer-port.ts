@@ -12,8 +12,10 @@ import type { RecordReader } from "./records";
  * message.
  */
 export interface OpenedLog {
+  /** The log's identity, hard state and newest entries. */
   readonly start: LogStart;
   readonly anchor: AnchorLookup;
+  /** The corrupt places that were found in RocksDB's write-ahead log. */
   readonly corruptWal: readonly WalCorruption[];
 }
 
@@ -22,7 +24,7 @@ export interface OpenedLog {
  * write that restarts the log after a snapshot.
  */
 const MESSAGE_CODEC: ChannelCodec<LogWriterMessage> = {
-  isBorrowed: true, // the log writer syncs at the end of its turn, and needs the bytes no longer
+  isBorrowed: true, // the log writer has written and synced the entries by the end of its turn, so their bytes can be freed then
   write(message, record) {
     if (message.kind !== "write" || message.write.restart !== undefined) return false;
     const { truncateFrom, hardState, entries } = message.write;
@@ -50,6 +52,7 @@ const MESSAGE_CODEC: ChannelCodec<LogWriterMessage> = {
   unpack: (message) => message,
 };
 
+/** The type tags of the log writer's reports in shared memory. */
 const TAG_PERSISTED = 0;
 const TAG_FETCHED = 1;
 

@@ -26,8 +26,9 @@ export interface LogWriterThreadData {
   readonly create: { readonly identity: LogIdentity; readonly configuration: Configuration } | undefined;
   readonly options: LogWriterOptions & AnchorWriterOptions;
   readonly memory: Pick<RocksLogStorageOptions, "cacheBytes" | "memtableBytes">;
+  /** The ids that an existing log must have. */
   readonly expected: Pick<LogIdentity, "clusterId" | "memberId">;
-  /** See {@link ThreadMeters.memory}. */
+  /** The shared memory in which this thread records its metrics. See {@link ThreadMeters.memory}. */
   readonly meters: SharedArrayBuffer;
 }
 
@@ -46,8 +47,7 @@ void runThread(LOG_WRITER_CODECS, async (data: LogWriterThreadData, reports) => 
   const anchor = SlottedAnchor.open(new AnchorFile(join(dataDir, ANCHOR_FILE)));
   const storage = await (newLogContents === undefined
     ? RocksLogStorage.open({ directory, ...memory }, expectedIdentity).catch((error: unknown) => {
-        // The anchor file shows that a member has run here, so an empty log means lost data. A new log has
-        // all its rows in one file, and looks empty if that file is lost.
+        // The anchor file shows that a member has run here, so an empty log means that data were lost. That can happen to a young log, because all its rows are still in one file.
         if (error instanceof EmptyLogError && anchor.recordAtOpen !== undefined)
           throw new StorageCorruptionError(error.message);
         throw error;

@@ -9,11 +9,15 @@ const ENTRY_TYPES: readonly EntryType[] = ["command", "empty", "configuration"];
  */
 const SLOTS_PER_ENTRY = 5;
 
-/** @param entries Consecutive entries. */
+/**
+ * Encodes log entries for another thread. They must be consecutive, because only the first index is written.
+ *
+ * @param entries Consecutive entries.
+ */
 export function writeEntries(entries: readonly Entry[], record: RecordWriter): void {
-  let bytes = 0;
-  for (const { data } of entries) bytes += data.length;
-  record.reserve(2 + SLOTS_PER_ENTRY * entries.length, bytes);
+  let dataBytes = 0;
+  for (const { data } of entries) dataBytes += data.length;
+  record.reserve(2 + SLOTS_PER_ENTRY * entries.length, dataBytes);
   record.number(entries.length);
   record.number(entries[0]?.index ?? 0);
   for (const { term, type, chain, data } of entries) {
@@ -25,10 +29,10 @@ export function writeEntries(entries: readonly Entry[], record: RecordWriter): v
 }
 
 export function readEntries(record: RecordReader): Entry[] {
-  const count = record.number();
+  const entryCount = record.number();
   const firstIndex = record.number();
   const entries: Entry[] = [];
-  for (let offset = 0; offset < count; offset += 1) {
+  for (let offset = 0; offset < entryCount; offset += 1) {
     entries.push({
       index: (firstIndex + offset) as LogIndex,
       term: record.number() as Term,

@@ -1,6 +1,6 @@
 import { ByteArena, invariant } from "@quorate/base";
 
-const NUMBER_BYTES = 8;
+const SLOT_BYTES = 8;
 
 /**
  * A buffer for records, which are messages between threads encoded as numbers and bytes. Each field begins at
@@ -21,10 +21,11 @@ export class RecordMemory {
  * and is moved to a buffer of its own if it doesn't fit there.
  */
 export class RecordWriter {
+  /** The memory that the current record is written to: the shared memory, or a buffer of its own. */
   #memory: RecordMemory;
   /** The position at which the record starts. Positions count 8-byte numbers, not bytes. */
-  #start = 0;
-  #position = 0;
+  #recordStart = 0;
+  #writePosition = 0;
 
   constructor(private readonly shared: RecordMemory) {
     this.#memory = shared;
@@ -32,12 +33,12 @@ export class RecordWriter {
 
   /** The position after the record. */
   get end(): number {
-    return this.#position;
+    return this.#writePosition;
   }
 
   begin(position: number): void {
-    this.#start = position;
-    this.#position = position;
+    this.#recordStart = position;
+    this.#writePosition = position;
   }
 
   /**
@@ -52,8 +53,8 @@ export class RecordWriter {
   }
 
   number(value: number): void {
-    if (this.#position === this.#memory.numbers.length) this.#moveToOwnBuffer(1);
-    this.#memory.numbers[this.#position++] = value;
+    if (this.#writePosition === this.#memory.numbers.length) this.#moveToOwnBuffer(1);
+    this.#memory.numbers[this.#writePosition++] = value;
   }
 
   optionalNumber(value: number | undefined): void {
@@ -70,32 +71,33 @@ export class RecordWriter {
   bytes(value: Uint8Array): void {
     this.reserve(1, value.length);
     this.number(value.length);
-    this.#memory.bytes.set(value, this.#position * NUMBER_BYTES);
-    this.#position += Math.ceil(value.length / NUMBER_BYTES);
+    this.#memory.bytes.set(value, this.#writePosition * SLOT_BYTES);
+    this.#writePosition += Math.ceil(value.length / SLOT_BYTES);
   }
 
   /** Reserves space for several fields at once, so that a large record moves only once. */
-  reserve(numbers: number, bytes: number): void {
-    const neededSlots = numbers + Math.ceil(bytes / NUMBER_BYTES);
-    if (this.#position + neededSlots > this.#memory.numbers.length) this.#moveToOwnBuffer(neededSlots);
+  reserve(numberCount: number, byteCount: number): void {
+    const neededSlots = numberCount + Math.ceil(byteCount / SLOT_BYTES);
+    if (this.#writePosition + neededSlots > this.#memory.numbers.length) this.#moveToOwnBuffer(neededSlots);
   }
 
   #moveToOwnBuffer(neededSlots: number): void {
     const writtenBytes = this.#memory.bytes.subarray(
-      this.#start * NUMBER_BYTES,
-      this.#position * NUMBER_BYTES,
+      this.#recordStart * SLOT_BYTES,
+      this.#writePosition * SLOT_BYTES,
     );
     // Unlike a new ArrayBuffer, this memory isn't zeroed first.
-    const newBuffer = Buffer.allocUnsafeSlow(2 * writtenBytes.length + neededSlots * NUMBER_BYTES);
+    const newBuffer = Buffer.allocUnsafeSlow(2 * writtenBytes.length + neededSlots * SLOT_BYTES);
     newBuffer.set(writtenBytes);
     this.#memory = new RecordMemory(newBuffer.buffer);
-    this.#position -= this.#start;
-    this.#start = 0;
+    this.#writePosition -= this.#recordStart;
+    this.#recordStart = 0;
   }
 }
 
 /** Reads the fields of a record, in the order in which they were written. */
 export class RecordReader {
+  /** Allocates the copies of byte fields. Only records in shared memory need copies. */
   readonly #arena: ByteArena | undefined;
   /** The position of the next field, in 8-byte slots. */
   position = 0;
@@ -104,10 +106,7 @@ export class RecordReader {
     this.#arena = memory.buffer instanceof SharedArrayBuffer ? new ByteArena() : undefined;
   }
 
-  /**
-   * Reads a number. A value that fits is converted to a 32-bit integer, because V8 can store it in an object
-   * without an allocation only if V8 knows that it is a small integer.
-   */
+  /** Reads a number. A value that fits into a 32-bit integer is converted to one. V8 can then store it in an object without an allocation. */
   number(): number {
     const value = this.memory.numbers[this.position++];
     invariant(value !== undefined, "a record is read as it was written");
@@ -120,8 +119,8 @@ export class RecordReader {
   }
 
   id(): bigint | undefined {
-    const high = this.optionalNumber();
-    return high === undefined ? undefined : (BigInt(high) << 32n) | BigInt(this.number());
+    const highBits = this.optionalNumber();
+    return highBits === undefined ? undefined : (BigInt(highBits) << 32n) | BigInt(this.number());
   }
 
   /**
@@ -132,8 +131,8 @@ export class RecordReader {
    */
   bytes(arena = this.#arena): Uint8Array {
     const length = this.number();
-    const start = this.position * NUMBER_BYTES;
-    this.position += Math.ceil(length / NUMBER_BYTES);
+    const start = this.position * SLOT_BYTES;
+    this.position += Math.ceil(length / SLOT_BYTES);
     const view = this.memory.bytes.subarray(start, start + length);
     return arena?.copy(view) ?? view;
   }

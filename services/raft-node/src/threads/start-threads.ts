@@ -22,7 +22,7 @@ import { ThreadRef } from "./thread-ref";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 import { computeStateMemory } from "../disk/open-applied-state";
 
-/** Chunks of a snapshot in flight. Sender and receiver each need memory for this many chunks. */
+/** The flow-control window of a snapshot transfer: how many chunks may be in flight. Sender and receiver each need memory for this many chunks. */
 export const SNAPSHOT_WINDOW_CHUNKS = 8;
 /**
  * Bytes of rows in a chunk. The encoded chunk stays below 512 KiB, because the transport splits larger
@@ -48,7 +48,7 @@ const ANCHOR_LAG = { lagMsMax: 100, lagEntriesMax: 1000 };
 const SLICE_LIMITS = {
   sliceBytesMax: 2 * 1024 * 1024,
   sliceRowsMax: 10_000,
-  // Kubernetes lists 500 objects at a time, of 10 to 20 KB each.
+  // Kubernetes lists 500 objects at a time, of 10 to 20 KB each, so a large slice is sized for such a page.
   largeSliceBytesMax: 8 * 1024 * 1024,
 };
 /**
@@ -82,9 +82,9 @@ export interface OpenedState {
 
 export type ApplierThread = ThreadRef<ApplierMessage, ApplierReport, OpenedState>;
 
-/** @param directory The directory of the compiled thread files. */
+/** @param threadDirectory The directory of the compiled thread files. */
 export function startLogWriter(
-  directory: string,
+  threadDirectory: string,
   options: NodeOptions,
   {
     create: newLogContents,
@@ -99,7 +99,7 @@ export function startLogWriter(
 ): LogWriterThread {
   const { clusterId, memberId, dataDir } = options;
   const budget = memoryBudget(options.memoryLimit);
-  const data: LogWriterThreadData = {
+  const threadData: LogWriterThreadData = {
     directory: dataDir,
     create: newLogContents,
     options: {
@@ -117,8 +117,8 @@ export function startLogWriter(
   return new ThreadRef(
     {
       name: "log-writer",
-      entry: join(directory, "log-writer-thread.js"),
-      data,
+      entry: join(threadDirectory, "log-writer-thread.js"),
+      data: threadData,
       resourceLimits: heapLimits(budget, 1 / 4),
     },
     {
@@ -130,9 +130,9 @@ export function startLogWriter(
   );
 }
 
-/** @param directory The directory of the compiled thread files. */
+/** @param threadDirectory The directory of the compiled thread files. */
 export function startApplier(
-  directory: string,
+  threadDirectory: string,
   options: NodeOptions,
   {
     start,
@@ -147,7 +147,7 @@ export function startApplier(
 ): ApplierThread {
   const { clusterId, memberId, dataDir } = options;
   const budget = memoryBudget(options.memoryLimit);
-  const data: ApplierThreadData = {
+  const threadData: ApplierThreadData = {
     directory: dataDir,
     compacted: start.compacted.index,
     logEnd: start.tail.at(-1)?.index ?? start.compacted.index,
@@ -171,7 +171,7 @@ export function startApplier(
       applyStepBytes: budget.applyStepBytes,
       applyResponseBytes: budget.applyResponseBytes,
       ...SLICE_LIMITS,
-      // A slice is copied several times while it is sent, and several slices are in flight at once.
+      // A large slice gets only a small part of the memory for responses. It is copied several times while it is sent, and several slices are in flight at once.
       largeSliceBytesMax: Math.min(
         SLICE_LIMITS.largeSliceBytesMax,
         Math.max(SLICE_LIMITS.sliceBytesMax, budget.largeResponseBytes / 24),
@@ -189,8 +189,8 @@ export function startApplier(
   const applier: ApplierThread = new ThreadRef(
     {
       name: "applier",
-      entry: join(directory, "applier-thread.js"),
-      data,
+      entry: join(threadDirectory, "applier-thread.js"),
+      data: threadData,
       resourceLimits: heapLimits(budget, 1),
     },
     {
@@ -211,20 +211,20 @@ export function startApplier(
  * Starts the reader thread. The process survives if that thread dies: reads then have to wait while the
  * applier is busy with a large entry.
  *
- * @param directory The directory of the compiled thread files.
+ * @param threadDirectory The directory of the compiled thread files.
  */
 export function startReader(
-  directory: string,
+  threadDirectory: string,
   { clusterId, memberId }: NodeOptions,
   readLock: DatabaseReadLock,
   { report, logger }: { readonly report: (report: ReaderReport) => void; readonly logger: Logger },
 ): ThreadRef<ReaderMessage, ReaderReport, unknown> {
-  const data: ReaderThreadData = {
+  const threadData: ReaderThreadData = {
     share: readLock.memory,
     options: { clusterId, memberId, ...SLICE_LIMITS },
   };
   const reader = new ThreadRef<ReaderMessage, ReaderReport, unknown>(
-    { name: "reader", entry: join(directory, "reader-thread.js"), data, resourceLimits: READER_HEAP_LIMITS },
+    { name: "reader", entry: join(threadDirectory, "reader-thread.js"), data: threadData, resourceLimits: READER_HEAP_LIMITS },
     {
       codecs: READER_CODECS,
       report,

@@ -16,8 +16,9 @@ export interface ChannelCodec<Message> {
    * can be freed right afterwards.
    */
   readonly isBorrowed?: boolean;
-  /** Prepares a message for cloning. */
+  /** Prepares a message for `postMessage`, which sends it by structured clone. */
   pack(message: Message): Packed;
+  /** Reverses `pack` in the receiving thread. */
   unpack(value: never): Message;
 }
 
@@ -29,7 +30,9 @@ export interface Packed {
 
 /** What one thread needs to use a channel. */
 export interface ChannelEnd {
+  /** The shared counters of sent and received messages, and the positions of the unread records. */
   readonly counters: SharedArrayBuffer;
+  /** The shared memory that holds the encoded messages. */
   readonly records: SharedArrayBuffer;
   readonly port: MessagePort;
 }
@@ -80,20 +83,19 @@ export class ChannelSender<Message> {
   /** Sends the messages, and wakes the receiver once. The receiver gets all of them in one batch. */
   send(messages: readonly Message[]): void {
     const counters = this.#counters;
-    // A receiver that has read all messages doesn't access the positions. So the sender can safely reuse the
-    // memory from its start.
+    // If the receiver has read all messages, it isn't using the start and end positions now. So the sender can safely reset them, and write from the start of the shared memory again.
     if (Atomics.load(counters, RECEIVED_COUNT_SLOT) === this.#sentCount) {
       this.#writePosition = 0;
       counters[UNREAD_END_SLOT] = 0;
       counters[UNREAD_START_SLOT] = 0;
     }
-    for (const message of messages) this.#put(message);
+    for (const message of messages) this.#writeMessage(message);
     Atomics.store(counters, UNREAD_END_SLOT, this.#writePosition);
     Atomics.store(counters, SENT_COUNT_SLOT, this.#sentCount);
     Atomics.notify(counters, SENT_COUNT_SLOT);
   }
 
-  #put(message: Message): void {
+  #writeMessage(message: Message): void {
     const record = this.#recordWriter;
     record.begin(this.#writePosition);
     record.number(this.#sentCount);
@@ -115,13 +117,14 @@ export class ChannelReceiver<Message> {
   readonly #port: MessagePort;
   #receivedCount = 0;
   #isClosed = false;
-  /**
-   * The buffers of records that came through the port, and that are freed once their messages are handled.
-   * See `ChannelCodec.isBorrowed`.
-   */
+  /** The buffers of records that were too large for shared memory, and so came through the `MessagePort`. They are freed once their messages are handled. See `ChannelCodec.isBorrowed`. */
   readonly #buffersToFree: ArrayBuffer[] = [];
 
-  /** @param receive Gets all messages that have arrived. The channel doesn't keep the thread alive. */
+  /**
+   * Starts waiting for messages. The wait doesn't keep the thread alive.
+   *
+   * @param receive Called with each batch of messages that have arrived.
+   */
   constructor(
     { counters, records, port }: ChannelEnd,
     private readonly codec: ChannelCodec<Message>,
@@ -131,7 +134,7 @@ export class ChannelReceiver<Message> {
     this.#memory = new RecordMemory(records);
     this.#recordReader = new RecordReader(this.#memory);
     this.#port = port;
-    this.#wait();
+    this.#waitForMessages();
   }
 
   /** Delivers the messages that have arrived, and no later ones. */
@@ -144,7 +147,7 @@ export class ChannelReceiver<Message> {
     Atomics.notify(this.#counters, SENT_COUNT_SLOT);
   }
 
-  #wait(): void {
+  #waitForMessages(): void {
     const waitResult = Atomics.waitAsync(this.#counters, SENT_COUNT_SLOT, this.#receivedCount);
     if (waitResult.async) void waitResult.value.then(this.#wake);
     else setImmediate(this.#wake); // timers and sockets get their turn first
@@ -153,20 +156,20 @@ export class ChannelReceiver<Message> {
   readonly #wake = (): void => {
     if (this.#isClosed) return;
     this.#receivePending();
-    this.#wait();
+    this.#waitForMessages();
   };
 
   #receivePending(): void {
     const counters = this.#counters;
     const sentCount = Atomics.load(counters, SENT_COUNT_SLOT);
     if (sentCount === this.#receivedCount) return;
-    const end = Atomics.load(counters, UNREAD_END_SLOT);
+    const unreadEnd = Atomics.load(counters, UNREAD_END_SLOT);
     const record = this.#recordReader;
     record.position = counters[UNREAD_START_SLOT]!;
     const messages: Message[] = [];
     for (; this.#receivedCount !== sentCount; this.#receivedCount = (this.#receivedCount + 1) | 0) {
       const isInSharedMemory =
-        record.position < end && this.#memory.numbers[record.position] === this.#receivedCount;
+        record.position < unreadEnd && this.#memory.numbers[record.position] === this.#receivedCount;
       messages.push(isInSharedMemory ? this.#read(record) : this.#readFromPort());
     }
     counters[UNREAD_START_SLOT] = record.position;

@@ -33,18 +33,17 @@ export async function runThread<Data, Message, Report>(
   ) => Promise<ThreadActor<Message>>,
 ): Promise<void> {
   const { data, channels, pulse } = workerData as ThreadData<Data>;
-  const port = parentPort!;
+  const mainThreadPort = parentPort!;
   const gcScheduler = startGcScheduler(threadName as ThreadName);
   onLookupBytes(() => gcScheduler?.check());
   countEngineCalls(new ThreadPulse(pulse).startTicking());
-  watchDatabaseFiles((text) => port.postMessage({ kind: "files-changed", text }));
-  // The main thread gets a clone of an uncaught error, in which the wrapped errors have lost their codes. So
-  // convert the error first.
+  watchDatabaseFiles((text) => mainThreadPort.postMessage({ kind: "files-changed", text }));
+  // An uncaught error reaches the main thread as a clone, and cloning drops the codes of nested errors. So convert the error before it is cloned.
   process.once("uncaughtException", (error) => {
     throw asError(error);
   });
   // Only the main thread has a logger, so failures are forwarded to it.
-  onTelemetryFailure((part, error) => port.postMessage({ kind: "telemetry-failed", part, error }));
+  onTelemetryFailure((part, error) => mainThreadPort.postMessage({ kind: "telemetry-failed", part, error }));
   const sender = new ChannelSender(channels.reports, codecs.reports);
   let threadActor: ThreadActor<Message>;
   try {
@@ -58,8 +57,8 @@ export async function runThread<Data, Message, Report>(
     );
   } catch (error) {
     const { code = "unknown", message } = asError(error) as { code?: string; message: string };
-    port.postMessage({ kind: "start-failed", code, message });
-    port.close();
+    mainThreadPort.postMessage({ kind: "start-failed", code, message });
+    mainThreadPort.close();
     return;
   }
   const { actor } = threadActor;
@@ -67,15 +66,14 @@ export async function runThread<Data, Message, Report>(
     for (const message of messages) actor.receive(message);
     actor.turnEnded?.();
   });
-  // The only message that arrives on this port is the request to close. The listener also keeps the thread
-  // alive.
-  port.on("message", () => void close());
-  port.postMessage({ kind: "started", ...threadActor.started });
+  // The main thread sends only one message on this port: the request to close. The listener also keeps this thread alive.
+  mainThreadPort.on("message", () => void close());
+  mainThreadPort.postMessage({ kind: "started", ...threadActor.started });
 
   async function close(): Promise<void> {
     receiver.close();
     await threadActor.close();
-    port.postMessage({ kind: "closed" });
-    port.close();
+    mainThreadPort.postMessage({ kind: "closed" });
+    mainThreadPort.close();
   }
 }

@@ -49,6 +49,7 @@ export class ThreadStartError extends Error {
 
 export interface ThreadHandlers<Message, Report> {
   readonly codecs: { readonly messages: ChannelCodec<Message>; readonly reports: ChannelCodec<Report> };
+  /** Called with each report that the thread sends. */
   readonly report: (report: Report) => void;
   /** Called when the thread has died. Messages to it may be lost. */
   readonly failed: (error: Error) => void;
@@ -60,6 +61,7 @@ export interface ThreadHandlers<Message, Report> {
 
 /** An actor in a worker thread of its own, with a thread channel in each direction. */
 export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
+  /** The counters that show whether the thread is alive. */
   readonly pulse = new ThreadPulse();
   readonly #sender: ChannelSender<Message>;
   readonly #worker: Worker;
@@ -127,7 +129,7 @@ export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
    * members.
    */
   tell(message: Message): void {
-    if (this.#unsentMessages.length === 0) process.nextTick(this.#send);
+    if (this.#unsentMessages.length === 0) process.nextTick(this.#sendQueuedMessages);
     this.#unsentMessages.push(message);
   }
 
@@ -135,14 +137,14 @@ export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
   async close(): Promise<void> {
     if (!this.#isClosing) {
       this.#isClosing = true;
-      this.#send();
+      this.#sendQueuedMessages();
       this.#worker.postMessage({ kind: "close" });
     }
     await this.#closed;
     await this.#worker.terminate();
   }
 
-  readonly #send = (): void => {
+  readonly #sendQueuedMessages = (): void => {
     const unsentMessages = this.#unsentMessages;
     this.#unsentMessages = [];
     if (unsentMessages.length > 0) this.#sender.send(unsentMessages);

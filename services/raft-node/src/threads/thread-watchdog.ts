@@ -5,6 +5,7 @@ import { type Clock, type Timer, setAlignedInterval } from "@quorate/base";
  */
 const TIMER_TICKS_SLOT = 0;
 const ENGINE_CALLS_SLOT = 1;
+/** How often the watchdog checks the threads. One check is called a round. */
 const WATCHDOG_ROUND_MS = 1000;
 /**
  * A member fails its readiness check after this many watchdog rounds without a sign of life from a thread.
@@ -24,10 +25,12 @@ export class ThreadPulse {
     this.#counters = new Int32Array(memory);
   }
 
+  /** How often the thread's timer has fired. */
   get ticks(): number {
     return Atomics.load(this.#counters, TIMER_TICKS_SLOT);
   }
 
+  /** How often the thread has called the storage engine. */
   get calls(): number {
     return Atomics.load(this.#counters, ENGINE_CALLS_SLOT);
   }
@@ -54,8 +57,11 @@ export class ThreadWatchdog implements Disposable {
   readonly #threads: {
     name: string;
     pulse: LivenessCounters;
+    /** The counter values at the previous check. */
     last: LivenessCounters;
+    /** The number of consecutive checks without any sign of life. */
     stalledRounds: number;
+    /** The number of consecutive checks at which the thread's timer had not fired. */
     busyRounds: number;
   }[];
   readonly #timer: Timer;
@@ -91,8 +97,8 @@ export class ThreadWatchdog implements Disposable {
     this.#timer.cancel();
   }
 
-  #describeStall(rounds: number): string | undefined {
-    const thread = this.#threads.find(({ stalledRounds }) => stalledRounds >= rounds);
+  #describeStall(stalledRoundsMin: number): string | undefined {
+    const thread = this.#threads.find(({ stalledRounds }) => stalledRounds >= stalledRoundsMin);
     return thread && `the ${thread.name} thread has made no progress for ${thread.stalledRounds} s`;
   }
 

@@ -1,21 +1,17 @@
 import type { RevisionSpan, RevisionTime } from "@quorate/inspection";
 import type { Revision } from "@quorate/mvcc";
 
-const SECOND = 1000;
-const MINUTE = 60_000;
-const HOUR = 3_600_000;
-const DAY = 86_400_000;
-/**
- * The time resolution of revision spans (ranges of revisions with the time range in which they were written),
- * by age. Older spans are merged into coarser steps. The age counts from the newest span, so that all members
- * merge alike.
- */
-const RESOLUTIONS = [
-  { ageMs: 5 * MINUTE, stepMs: SECOND },
-  { ageMs: HOUR, stepMs: 10 * SECOND },
-  { ageMs: DAY, stepMs: 5 * MINUTE },
-  { ageMs: 30 * DAY, stepMs: HOUR },
-  { ageMs: Infinity, stepMs: DAY },
+const SECOND_MS = 1000;
+const MINUTE_MS = 60_000;
+const HOUR_MS = 3_600_000;
+const DAY_MS = 86_400_000;
+/** A revision span is a range of revisions, with the time range in which they were written. This table says how precise spans stay as they age: spans younger than `ageMs` are merged into one span per `stepMs`. The age is measured from the newest span and not from the clock, so that all members merge alike. */
+const RESOLUTION_BY_AGE = [
+  { ageMs: 5 * MINUTE_MS, stepMs: SECOND_MS },
+  { ageMs: HOUR_MS, stepMs: 10 * SECOND_MS },
+  { ageMs: DAY_MS, stepMs: 5 * MINUTE_MS },
+  { ageMs: 30 * DAY_MS, stepMs: HOUR_MS },
+  { ageMs: Infinity, stepMs: DAY_MS },
 ];
 /**
  * The maximum number of revision spans that are kept, which is enough for more than two years of constant
@@ -34,16 +30,15 @@ export function mergeSpans(spans: readonly RevisionSpan[]): RevisionSpan[] {
   for (const span of sorted) {
     const [firstRevision, lastRevision, earliest, latest] = span;
     const previousSpan = merged.at(-1);
-    const { stepMs } = RESOLUTIONS.find(({ ageMs }) => newestTime - latest < ageMs)!;
+    const { stepMs } = RESOLUTION_BY_AGE.find(({ ageMs }) => newestTime - latest < ageMs)!;
     if (previousSpan !== undefined && previousSpan[0] <= firstRevision && previousSpan[1] === lastRevision)
       continue;
-    // A span whose start time is unknown (0) is never extended, or the later revisions would lose their start
-    // time too.
-    const isSameStep =
+    // Never extend a span whose start time is unknown (0). The revisions that are merged into it would lose their start time too.
+    const isInSameTimeStep =
       previousSpan !== undefined &&
       previousSpan[2] > 0 &&
       Math.floor(previousSpan[3] / stepMs) === Math.floor(latest / stepMs);
-    if (!isSameStep) merged.push(span);
+    if (!isInSameTimeStep) merged.push(span);
     else if (firstRevision < previousSpan[0])
       merged[merged.length - 1] = [firstRevision, lastRevision, earliest, latest];
     else
@@ -65,11 +60,11 @@ export function findRevisionTimes(
   spans: readonly RevisionSpan[],
   revisions: readonly number[],
 ): RevisionTime[] {
-  const spansWithStart = spans.filter(([, , earliest]) => earliest > 0);
+  const spansWithStartTime = spans.filter(([, , earliest]) => earliest > 0);
   return revisions.flatMap((revision) => {
-    const index = findFirstSpanFrom(spansWithStart, revision);
+    const index = findFirstSpanFrom(spansWithStartTime, revision);
     const earliest = (
-      (spansWithStart[index]?.[0] ?? Infinity) <= revision ? spansWithStart[index] : spansWithStart[index - 1]
+      (spansWithStartTime[index]?.[0] ?? Infinity) <= revision ? spansWithStartTime[index] : spansWithStartTime[index - 1]
     )?.[2];
     const latest = spans[findFirstSpanFrom(spans, revision)]?.[3];
     if (earliest === undefined || latest === undefined) return [];
@@ -114,7 +109,7 @@ export function revisionAges(
     }));
 }
 
-/** Returns the position of the first span that ends at `revision` or later. */
+/** Returns the array index of the first span that ends at `revision` or later. */
 function findFirstSpanFrom(spans: readonly RevisionSpan[], revision: number): number {
   let low = 0;
   let high = spans.length;

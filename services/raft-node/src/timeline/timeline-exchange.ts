@@ -14,17 +14,15 @@ export interface TimelineExchangeDependencies {
 
 interface Peer {
   polledAt: number;
+  /** Marks how much of the peer's timeline this member has received, so that a poll fetches only what is new. */
   cursor: TimelineCursor;
   /** Whether the peer has answered the last poll. `undefined`: not known yet. */
   isResponsive?: boolean;
 }
 
 const RESPONSE_TIMEOUT_MS = 1000;
-/**
- * The intervals at which peers are polled. Members push new events immediately, so polls only fetch lost
- * updates and detect unresponsive peers.
- */
-const POLL_MS = { usual: 10_000, often: 1000 };
+/** The intervals at which peers are polled. `often` applies while there is no leader, and to peers that haven't answered. Members push new events immediately, so polls only fetch lost updates and detect unresponsive peers. */
+const POLL_INTERVAL_MS = { usual: 10_000, often: 1000 };
 
 /**
  * Replicates the timeline of cluster events between members. It doesn't use the Raft log, so it also works
@@ -39,7 +37,7 @@ export class TimelineExchange {
     private readonly dependencies: TimelineExchangeDependencies,
   ) {}
 
-  /** Sets the other members. */
+  /** Sets the members with which the timeline is exchanged. */
   setPeers(ids: readonly MemberId[]): void {
     const newPeer = (): Peer => ({
       polledAt: -Infinity,
@@ -61,10 +59,10 @@ export class TimelineExchange {
     for (const member of this.#peers.keys()) transport.publish(subjects.node(member, "maintenance"), request);
   }
 
-  tick(pollsOften: boolean): void {
+  tick(shouldPollOften: boolean): void {
     const now = this.dependencies.clock.now();
     for (const [member, peer] of this.#peers) {
-      if (now - peer.polledAt < (pollsOften || peer.isResponsive !== true ? POLL_MS.often : POLL_MS.usual))
+      if (now - peer.polledAt < (shouldPollOften || peer.isResponsive !== true ? POLL_INTERVAL_MS.often : POLL_INTERVAL_MS.usual))
         continue;
       peer.polledAt = now;
       this.#poll(member, peer);

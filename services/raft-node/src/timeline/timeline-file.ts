@@ -9,13 +9,10 @@ import type { TimelineContents } from "./timeline-store";
 
 const TIMELINE_FILE_NAME = "timeline.json";
 export const TIMELINE_FORMAT = 1;
-/**
- * The delays before a save. A new event is saved soon. The times of revisions and the counts of repeated
- * events change all the time, so they wait longer.
- */
+/** How long a change of the timeline waits before it is saved to the file. A new event is saved `soon`. The write times of revisions and the counts of repeated events change all the time, so they are saved `later`. */
 const SAVE_DELAY_MS = { soon: 100, later: 3000 };
 
-const TIMELINE_JSON = {
+const TIMELINE_FILE_SCHEMA = {
   format: TIMELINE_FORMAT,
   // `TimelineStore` validates each event and span, and skips only the malformed ones.
   schema: z.object({
@@ -40,10 +37,8 @@ interface TimelineOwner {
  */
 export function readTimeline(owner: TimelineOwner, revision: number): TimelineContents {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-  const storedTimeline = tryReadJsonFile(join(owner.dataDir, TIMELINE_FILE_NAME), TIMELINE_JSON);
-  // After a restore (a new directory id), the stored revisions refer to different changes, so the timeline is
-  // discarded. After --force-new-cluster (a new cluster id), that is true only of the revisions beyond the
-  // current one.
+  const storedTimeline = tryReadJsonFile(join(owner.dataDir, TIMELINE_FILE_NAME), TIMELINE_FILE_SCHEMA);
+  // A restore gives the data directory a new id. The revision numbers in the file then refer to other changes, so the whole timeline is discarded. `--force-new-cluster` gives the cluster a new id. Then only the spans beyond the current revision are discarded.
   if (storedTimeline?.directoryId !== owner.directoryId) return {};
   const { events, spans, clusterId } = storedTimeline;
   return { events, spans: clusterId === owner.clusterId ? spans : spansUpTo(spans, revision) };

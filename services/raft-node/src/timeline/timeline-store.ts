@@ -11,15 +11,17 @@ import { mergeSpans, findRevisionTimes } from "./revision-spans";
 
 export type TimelineContents = Pick<TimelineResponse, "events" | "spans">;
 
-/** The events and the times of revisions that a member knows. It has no clock. */
+/** Holds a member's timeline in memory: the cluster's notable events, such as elections and alarms, and the times at which revisions were written. It has no clock. */
 export class TimelineStore {
-  /** Oldest first. */
+  /** The recorded cluster events, oldest first. */
   events: readonly EventRecord[] = [];
+  /** Ranges of revisions, each with the time range in which it was written. */
   spans: readonly RevisionSpan[] = [];
   /**
    * For each event id: the event as JSON, and the value of the change counter when the event last changed.
    */
   #eventVersions = new Map<string, { readonly json: string; readonly change: number }>();
+  /** Rises whenever an event is added or updated. Peers use it to fetch only the events that changed since their last poll. */
   #changeCounter = 0;
 
   /** @param changed Called after each change. `isNew` is true if an event was added, and not only updated. */
@@ -28,9 +30,7 @@ export class TimelineStore {
     private readonly changed: (isNew: boolean) => void,
   ) {}
 
-  /**
-   * Adds events and spans. It skips malformed ones, because they come from other processes or from a file.
-   */
+  /** Adds events and revision spans. They come from other processes or from a file, so malformed ones are skipped. */
   add({ events, spans }: TimelineContents): void {
     if (Array.isArray(spans) && spans.length > 0) this.#addSpans(spans.filter(isSpan));
     if (Array.isArray(events) && events.length > 0) this.#addEvents(events.filter(isEventRecord));
@@ -52,16 +52,13 @@ export class TimelineStore {
     };
   }
 
-  /**
-   * Returns how often an on/off condition, such as an alarm, has toggled. The condition's events have the ids
-   * `subject/1`, `subject/2` and so on, so an odd result means that it is on.
-   */
+  /** Returns how often an on/off condition, such as an alarm, has been switched. Each switch is an event, with the ids `<subject>/1`, `<subject>/2` and so on. The first switch turns the condition on, so an odd result means that it is on. */
   lastToggle(subject: string): number {
     const prefix = `${subject}/`;
-    const toggles = this.events.map(({ id }) =>
+    const toggleNumbers = this.events.map(({ id }) =>
       id.startsWith(prefix) ? Number(id.slice(prefix.length)) || 0 : 0,
     );
-    return toggles.reduce((a, b) => Math.max(a, b), 0);
+    return toggleNumbers.reduce((a, b) => Math.max(a, b), 0);
   }
 
   #addSpans(spans: readonly RevisionSpan[]): void {
@@ -74,7 +71,7 @@ export class TimelineStore {
   #addEvents(events: readonly EventRecord[]): void {
     const previousEvents = new Set(this.events);
     const oldVersions = this.#eventVersions;
-    const lastChange = this.#changeCounter;
+    const changeCounterBefore = this.#changeCounter;
     const truncatedEvents = events.map((event) => ({
       ...event,
       text: event.text.slice(0, EVENT_TEXT_LENGTH_MAX),
@@ -88,7 +85,7 @@ export class TimelineStore {
         return [event.id, json === version?.json ? version : { json, change: (this.#changeCounter += 1) }];
       }),
     );
-    if (this.#changeCounter > lastChange) this.changed(this.events.some(({ id }) => !oldVersions.has(id)));
+    if (this.#changeCounter > changeCounterBefore) this.changed(this.events.some(({ id }) => !oldVersions.has(id)));
   }
 }
 

@@ -19,7 +19,9 @@ export interface TimelineOptions {
   readonly clusterId: bigint;
   readonly memberId: MemberId;
   readonly name: string;
+  /** The number of this start of the member. */
   readonly incarnation: number;
+  /** The version of Quorate that this member runs. */
   readonly version: string;
 }
 
@@ -40,7 +42,7 @@ type EventFields = Omit<EventRecord, "id" | "time">;
 const OUTAGE_MS_MIN = 1500;
 /** How long a newly added member may take to start before it is reported as down. */
 const STARTUP_GRACE_MS = 30_000;
-const ALARM_EFFECTS: Readonly<Record<Alarm["type"], string>> = {
+const ALARM_DESCRIPTIONS: Readonly<Record<Alarm["type"], string>> = {
   "no-space": "the store is full",
   corrupt: "data are corrupt",
 };
@@ -55,6 +57,7 @@ export class Timeline {
   #appliedStatus: AppliedStatus;
   #membership: Membership;
   #leadership: { readonly term: Term; readonly leader: MemberId | undefined } | undefined;
+  /** Set while this member knows no leader. `isRecorded` is set once the outage is in the timeline. */
   #leaderlessPeriod:
     | {
         readonly since: number;
@@ -63,14 +66,12 @@ export class Timeline {
         isRecorded?: true;
       }
     | undefined;
-  /**
-   * Set while this member leads. `after` is the index of the last entry of earlier terms. `seen` is the
-   * latest observed revision with its time, and is set once that entry is applied.
-   */
+  /** Set while this member leads. `after` is the index of the last entry from earlier terms. `seen` is the store's revision at the last check, with the time of that check. It is unset until the entry at `after` is applied. */
   #leaderState:
     { readonly after: number; seen?: { readonly revision: number; readonly time: number } } | undefined;
   /** False while a follower replays the log, whose old entries must not be recorded as new events. */
   #hasCaughtUp = false;
+  /** The time of the previous tick, and the commit index at that time. */
   #lastTick = { at: -Infinity, commit: -1 };
   #runningWithoutPauseSince = Infinity;
   /** Whether each member is responsive, and since when. The map is cleared when the leader changes. */
@@ -93,7 +94,7 @@ export class Timeline {
     const { memberId, name, incarnation, version } = this.options;
     this.#leaderlessPeriod = { since: this.dependencies.wallClock(), term: this.dependencies.raft().term };
     const text = `${name} has started, with version ${version}`;
-    this.#record(`started/${hexId(memberId)}/${incarnation}`, {
+    this.#recordEvent(`started/${hexId(memberId)}/${incarnation}`, {
       kind: "member-started",
       text,
       memberId: hexId(memberId),
@@ -101,11 +102,12 @@ export class Timeline {
   }
 
   stop(): void {
-    this.#recordRevision();
+    this.#recordRevisionTimes();
   }
 
+  /** Records a step that self-healing has taken. */
   healed(step: string): void {
-    this.#record(`healing/${this.#appliedStatus.position.index}/${step}`, {
+    this.#recordEvent(`healing/${this.#appliedStatus.position.index}/${step}`, {
       kind: "healing",
       text: `healing: ${step}`,
     });
@@ -124,11 +126,11 @@ export class Timeline {
     });
   }
 
+  /** Records that a recovery or a failover has created this cluster from the cluster `ancestor`. */
   recovered(ancestor: Ancestor): void {
     const { clusterId, fork, isFailover } = ancestor;
     const revisionSuffix = fork === undefined ? "" : `, at its revision ${fork.revision}`;
-    // The timeline survives in-place recoveries, so it may contain several of them, and each needs its own
-    // event id.
+    // A recovery that keeps the data directory also keeps the timeline. The timeline may therefore contain several such recoveries, and each needs its own event id.
     this.#recordOnce(continuesLog(ancestor) ? `failover/${hexId(clusterId)}` : "recovered", {
       kind: "recovered",
       text: `${isFailover === true ? "a failover" : "quorate recover"} has made this cluster from cluster ${hexId(clusterId)}${revisionSuffix}`,
@@ -140,6 +142,7 @@ export class Timeline {
     return newestWrite(this.dependencies.store.spans, this.#appliedStatus.position.revision);
   }
 
+  /** Records why self-healing is waiting. */
   healingWaits(why: string): void {
     this.#countInSummary(`healing-waits/${why}`, "healing", `healing waits: ${why}`);
   }
@@ -149,11 +152,10 @@ export class Timeline {
     const query = parseJsonOrEmpty<TimelineQuery>(json);
     const ownClusterId = hexId(this.options.clusterId);
     if ((query.clusterId ?? ownClusterId) !== ownClusterId) return "{}";
-    // Only queries from members carry a cluster id. Events from other processes must be forwarded to the
-    // other members.
+    // Only queries from members carry a cluster id. A member sends its events to all members itself. Events from any other process (`told`) must be forwarded to the other members.
     if (query.clusterId === undefined && query.told !== undefined)
       this.#exchange.broadcast({ events: query.told });
-    if (query.revisions !== undefined) this.#recordRevision();
+    if (query.revisions !== undefined) this.#recordRevisionTimes();
     return JSON.stringify(this.dependencies.store.respond(query));
   }
 
@@ -165,11 +167,11 @@ export class Timeline {
     const previousStatus = this.#appliedStatus;
     this.#appliedStatus = { position, condition };
     const isCaughtUpLeader = this.#leaderState?.seen !== undefined;
-    if (this.#leaderState !== undefined && !isCaughtUpLeader) this.#recordRevision();
-    const isCompacted = position.compactRevision > previousStatus.position.compactRevision;
+    if (this.#leaderState !== undefined && !isCaughtUpLeader) this.#recordRevisionTimes();
+    const hasNewCompaction = position.compactRevision > previousStatus.position.compactRevision;
     const haveAlarmsChanged = condition.alarms.length !== previousStatus.condition.alarms.length;
-    if (!(isCompacted || haveAlarmsChanged) || !isCaughtUpLeader) return;
-    if (isCompacted)
+    if (!(hasNewCompaction || haveAlarmsChanged) || !isCaughtUpLeader) return;
+    if (hasNewCompaction)
       this.#countInSummary(
         "compaction",
         "compaction",
@@ -203,7 +205,7 @@ export class Timeline {
     const previousLeadership = this.#leadership;
     if (term === previousLeadership?.term && leader === previousLeadership.leader) return;
     const { memberId, name } = this.options;
-    this.#recordRevision();
+    this.#recordRevisionTimes();
     this.#leadership = { term, leader };
     this.#leaderState = undefined;
     this.#memberResponsiveness.clear();
@@ -229,13 +231,10 @@ export class Timeline {
     // A new leader's log ends with the empty entry of its own term, so the entry before is the last one of
     // earlier terms.
     this.#leaderState = { after: this.dependencies.raft().last.index - 1 };
-    this.#recordRevision();
+    this.#recordRevisionTimes();
   }
 
-  /**
-   * How long each unresponsive member has not answered, by id in hexadecimal. The count restarts with each
-   * new leader.
-   */
+  /** How long each unresponsive member has been silent, in milliseconds, by member id in hexadecimal. The times restart with each new leader. */
   get unresponsiveMs(): Record<string, number> {
     const now = this.dependencies.wallClock();
     const unresponsive = [...this.#memberResponsiveness].filter(([, { isResponsive }]) => !isResponsive);
@@ -255,37 +254,37 @@ export class Timeline {
     this.#lastTick = { at: now, commit: raft.commit };
     const isLeaderless = this.#leaderlessPeriod !== undefined;
     this.#exchange.tick(isLeaderless);
-    this.#recordRevision();
+    this.#recordRevisionTimes();
     if (now - this.#runningWithoutPauseSince < OUTAGE_MS_MIN) return this.#memberResponsiveness.clear();
     this.#recordLeaderLoss();
     if (this.#leaderState?.seen !== undefined) this.#recordAlarms();
     if (this.#leaderState !== undefined)
-      for (const peer of raft.peers) this.#recordPresence(peer.member, isPeerResponsive(peer));
+      for (const peer of raft.peers) this.#recordResponsiveness(peer.member, isPeerResponsive(peer));
     else if (isLeaderless)
       for (const { id } of this.#membership.members)
-        this.#recordPresence(id, this.#exchange.isResponsive(id));
-    if (this.#leaderState !== undefined || isLeaderless) this.#recordPresence(this.options.memberId, true);
+        this.#recordResponsiveness(id, this.#exchange.isResponsive(id));
+    if (this.#leaderState !== undefined || isLeaderless) this.#recordResponsiveness(this.options.memberId, true);
   }
 
   #memberName(member: MemberId): string {
     return member === this.options.memberId ? this.options.name : memberNameOrId(this.#membership, member);
   }
 
-  #record(id: string, event: EventFields, time = this.dependencies.wallClock()): void {
+  #recordEvent(id: string, event: EventFields, time = this.dependencies.wallClock()): void {
     this.#exchange.broadcast({ events: [{ id, time, ...event }] });
   }
 
   #recordOnce(id: string, event: EventFields): void {
-    if (!this.dependencies.store.events.some((storedEvent) => storedEvent.id === id)) this.#record(id, event);
+    if (!this.dependencies.store.events.some((storedEvent) => storedEvent.id === id)) this.#recordEvent(id, event);
   }
 
   /**
    * Records an event for an on/off condition, such as an alarm, unless the timeline already shows the
    * condition in that state.
    */
-  #recordToggle(subject: string, isOn: boolean, event: EventFields, time?: number): void {
-    const lastToggle = this.dependencies.store.lastToggle(subject);
-    if ((lastToggle % 2 === 1) !== isOn) this.#record(`${subject}/${lastToggle + 1}`, event, time);
+  #recordToggle(conditionId: string, isOn: boolean, event: EventFields, time?: number): void {
+    const toggleCount = this.dependencies.store.lastToggle(conditionId);
+    if ((toggleCount % 2 === 1) !== isOn) this.#recordEvent(`${conditionId}/${toggleCount + 1}`, event, time);
   }
 
   #recordLeader(term: Term, leader: MemberId): void {
@@ -316,19 +315,18 @@ export class Timeline {
     );
   }
 
-  #recordPresence(member: MemberId, isResponsive: boolean | undefined): void {
+  #recordResponsiveness(member: MemberId, isResponsive: boolean | undefined): void {
     if (isResponsive === undefined || (!isResponsive && !this.#hasStarted(member))) return;
     const now = this.dependencies.wallClock();
     if (this.#memberResponsiveness.get(member)?.isResponsive !== isResponsive)
       this.#memberResponsiveness.set(member, { isResponsive, since: now });
-    const presence = this.#memberResponsiveness.get(member)!;
+    const responsiveness = this.#memberResponsiveness.get(member)!;
     const isLeader = this.#leaderState !== undefined;
-    // Only the leader records its observation again after another member has recorded the opposite. Otherwise
-    // two members that disagree would correct each other for ever.
-    if ((presence.isRecorded && !isLeader) || (!isResponsive && now - presence.since < OUTAGE_MS_MIN)) return;
+    // Another member may record the opposite of what this member has recorded. Only the leader then records its own view again. Otherwise two members that disagree would correct each other for ever.
+    if ((responsiveness.isRecorded && !isLeader) || (!isResponsive && now - responsiveness.since < OUTAGE_MS_MIN)) return;
     const name = this.#memberName(member);
     const memberId = hexId(member);
-    // A member without a leader may itself be the one that is cut off.
+    // A member without a leader may itself be cut off, so it doesn't claim that the other member is down.
     const downText = isLeader ? `${name} is down` : `${name} doesn't answer ${this.options.name}`;
     const event = isResponsive
       ? ({ kind: "member-back", text: `${name} is back` } as const)
@@ -337,16 +335,12 @@ export class Timeline {
       `presence/${memberId}`,
       !isResponsive,
       { ...event, memberId },
-      isResponsive || presence.isRecorded ? now : presence.since,
+      isResponsive || responsiveness.isRecorded ? now : responsiveness.since,
     );
-    presence.isRecorded = true;
+    responsiveness.isRecorded = true;
   }
 
-  /**
-   * Whether a member has ever started, so that a newly added member isn't reported as down. A member normally
-   * publishes its name and addresses at its first start. That alone is no proof, because self-healing sets
-   * them in advance.
-   */
+  /** Whether a member has ever started. A newly added member that hasn't started isn't reported as down. A member normally publishes its name and addresses at its first start. But having them is no proof of a start, because self-healing sets them in advance. */
   #hasStarted(member: MemberId): boolean {
     const { name = "", clientUrls = [] } = this.#membership.members.find(({ id }) => id === member) ?? {};
     const findEvent = (prefix: string): EventRecord | undefined =>
@@ -366,7 +360,7 @@ export class Timeline {
     );
     for (const [subject, { type, memberId }] of activeAlarms) {
       const memberSuffix = memberId === 0n ? "" : ` for ${this.#memberName(memberId as MemberId)}`;
-      const text = `alarm ${ALARM_NAMES[type]} was raised${memberSuffix}: ${ALARM_EFFECTS[type]}`;
+      const text = `alarm ${ALARM_NAMES[type]} was raised${memberSuffix}: ${ALARM_DESCRIPTIONS[type]}`;
       this.#recordToggle(subject, true, { kind: "alarm-raised", text, memberId: hexId(memberId) });
     }
     const raisedEvents = this.dependencies.store.events.filter(({ kind }) => kind === "alarm-raised");
@@ -387,32 +381,32 @@ export class Timeline {
     const now = this.dependencies.wallClock();
     const id = aggregatedEventId(name, now);
     const summary = this.dependencies.store.events.findLast((event) => event.id === id);
-    // Another member may have recorded it already.
+    // The summary already has this text, so another member has counted this occurrence.
     if (summary?.text === text) return;
-    // The occurrence with the latest `until` gives the summary its text.
+    // When members merge their copies of a summary, the text with the latest `until` wins. So `until` must rise.
     const until = Math.max(now, (summary?.until ?? 0) + 1);
     const counterKey = `term ${this.#leadership?.term}`;
     const counts = { [counterKey]: (summary?.counts?.[counterKey] ?? 0) + 1 };
-    this.#record(id, { kind, text, until, counts }, now);
+    this.#recordEvent(id, { kind, text, until, counts }, now);
   }
 
   /**
    * Records the time range of the revisions that were written since the last call. Only the leader does this,
    * because only it knows that a revision is new.
    */
-  #recordRevision(): void {
+  #recordRevisionTimes(): void {
     const leaderState = this.#leaderState;
     const { index, revision } = this.#appliedStatus.position;
     if (leaderState === undefined || index < leaderState.after) return;
     const { seen: lastObservation } = leaderState;
-    const time = this.dependencies.wallClock();
-    leaderState.seen = { revision, time };
+    const now = this.dependencies.wallClock();
+    leaderState.seen = { revision, time: now };
     if (revision <= (lastObservation?.revision ?? this.dependencies.store.spans.at(-1)?.[1] ?? 0)) return;
     this.#exchange.broadcast({
       spans: [
         lastObservation === undefined
-          ? [revision, revision, 0, time]
-          : [lastObservation.revision + 1, revision, lastObservation.time, time],
+          ? [revision, revision, 0, now]
+          : [lastObservation.revision + 1, revision, lastObservation.time, now],
       ],
     });
   }

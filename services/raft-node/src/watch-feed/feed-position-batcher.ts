@@ -3,7 +3,7 @@ import type { RevisionTraces } from "@quorate/protocol";
 import type { FeedSpan } from "@quorate/wire";
 
 export interface FeedPositionBatcherOptions {
-  /** How long a position update may be delayed in order to merge it with later ones, in milliseconds. */
+  /** How long an update of the store's revision may be delayed in order to merge it with later updates, in milliseconds. */
   readonly delayMs: number;
 }
 
@@ -13,9 +13,10 @@ export interface FeedPositionBatcherOptions {
  * anything that must follow these updates.
  */
 export class FeedPositionBatcher {
-  #span: FeedSpan | undefined;
-  #traces: Map<number, string> | undefined;
-  #timer: Timer | undefined;
+  /** The range of revisions that has not been published yet. */
+  #pendingSpan: FeedSpan | undefined;
+  #pendingTraces: Map<number, string> | undefined;
+  #flushTimer: Timer | undefined;
 
   constructor(
     private readonly options: FeedPositionBatcherOptions,
@@ -29,22 +30,22 @@ export class FeedPositionBatcher {
    * @param span A range of revisions. It must begin where the previously added span ended.
    */
   add(span: FeedSpan, traces?: RevisionTraces): void {
-    traces?.forEach((traceparent, revision) => (this.#traces ??= new Map()).set(revision, traceparent));
-    this.#span = { ...span, prevRevision: (this.#span ?? span).prevRevision };
-    this.#timer ??= this.dependencies.clock.setTimer(this.options.delayMs, () => this.flush());
+    traces?.forEach((traceparent, revision) => (this.#pendingTraces ??= new Map()).set(revision, traceparent));
+    this.#pendingSpan = { ...span, prevRevision: (this.#pendingSpan ?? span).prevRevision };
+    this.#flushTimer ??= this.dependencies.clock.setTimer(this.options.delayMs, () => this.flush());
   }
 
   flush(): void {
-    const span = this.#span;
-    const traces = this.#traces;
+    const span = this.#pendingSpan;
+    const traces = this.#pendingTraces;
     this.clear();
     if (span !== undefined) this.dependencies.publish(span, traces);
   }
 
   clear(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
-    this.#span = undefined;
-    this.#traces = undefined;
+    this.#flushTimer?.cancel();
+    this.#flushTimer = undefined;
+    this.#pendingSpan = undefined;
+    this.#pendingTraces = undefined;
   }
 }

@@ -37,10 +37,7 @@ import type { ApplierMessage, FeedMode, FeedReport } from "../messages/applier-m
  * Fan-outs renew their request at least once a second.
  */
 const FEED_SUBSCRIPTION_TTL_MS = 4000;
-/**
- * How long a position update without events may be delayed in order to merge it with later ones, in
- * milliseconds. A fan-out that gets its first watcher sends a request, which flushes the update.
- */
+/** Fan-outs without watchers get only position updates, which state the store's revision. Such an update may be delayed for this many milliseconds, in order to merge it with later ones. A fan-out that gets its first watcher sends a request, which flushes the delayed update. */
 const POSITION_DELAY_MS = 50;
 /**
  * The maximum number of history reads in progress. Further requests get no response, and the fan-outs retry
@@ -52,10 +49,7 @@ const HISTORY_READS_MAX = 64;
  * fan-out is elected. The publisher renews its election every second.
  */
 const PUBLISHER_TTL_MS = 3000;
-/**
- * The time within which every candidate for publisher sends an election request. Candidates send one every
- * second.
- */
+/** The maximum interval between two election requests of a fan-out that wants to be the publisher. Normally it sends one every second. */
 const ELECTION_REQUEST_INTERVAL_MS_MAX = 1500;
 /**
  * A history read that the applier hasn't answered within this time is dropped. Fan-outs ask again after 2 s.
@@ -76,7 +70,9 @@ export interface FeedServerDependencies {
   readonly tracer: Tracer;
   readonly applier: ActorRef<ApplierMessage>;
   readonly raft: ActorRef<RaftMessage>;
+  /** Returns the member's current Raft status and applied position. */
   readonly view: () => NodeView;
+  /** Returns after how long without a leader a fan-out should consider itself cut off. */
   readonly leaderLostAfterMs: () => number;
   /** Stores a fan-out's status report. */
   readonly storeStatusReport?: (report: StatusReport) => void;
@@ -105,14 +101,12 @@ export class FeedServer {
   readonly #positionBatcher: FeedPositionBatcher;
   /** Reads that wait for the applier, oldest first. */
   readonly #pendingHistoryReads = new Map<number, PendingHistoryRead>();
-  /**
-   * The trace context of a sampled request in the next batch of events. Fan-outs add spans for the delivery
-   * to that trace.
-   */
+  /** The trace context of a traced request whose events are in the next feed batch. It is sent with the batch, so that fan-outs can add their delivery spans to the request's trace. */
   nextTrace: TraceContext | undefined;
-  #nextHistoryId = 1;
+  #nextHistoryReadId = 1;
   #publishedRevision = 0 as Revision;
   readonly #subscribers: FeedSubscribers;
+  /** How much detail the applier puts into the feed, from nothing ("off") to events with previous values ("full"). */
   #mode: FeedMode = "off";
   #modeExpiryTimer: Timer | undefined;
   #hasWarnedOfMalformedRequest = false;
@@ -170,8 +164,7 @@ export class FeedServer {
     const { withEvents, withoutEvents } = this.#subscribers.subjects(now);
     const headers = traceHeaders(trace);
     for (const subject of withEvents) {
-      // The applier may have encoded this batch before it learned that the fan-outs want events or previous
-      // values. Then only the position is published, and watchers read the events from history.
+      // The applier may have encoded this batch before it learned that the fan-outs want events or previous values. In that case only the batch's range of revisions is published, and watchers read the events from history.
       const hasRequestedContent =
         batch !== undefined && !(withoutPrevious && this.#subscribers.wantsPrevious(subject, now));
       this.#publish(subject, hasRequestedContent ? batch : encodeBareBatch(span, traces), headers);
@@ -194,7 +187,7 @@ export class FeedServer {
     const { clusterId, memberId } = this.options;
     const now = clock.now();
     const expiresAt = now + FEED_SUBSCRIPTION_TTL_MS;
-    // A request that can't be decoded counts as one without events, which costs least.
+    // A request that can't be decoded is treated as a request for revisions without events, which is the cheapest kind of feed.
     const {
       events: wantsEvents = false,
       withoutPrev = false,
@@ -210,7 +203,7 @@ export class FeedServer {
     // from now on.
     this.#positionBatcher.flush();
     const usesOwnSubject = this.#subscribers.renew(ownSubject, wantsEvents, now, expiresAt, !withoutPrev);
-    this.#setMode();
+    this.#updateFeedMode();
     if (reply === undefined) return;
     const { raft, position, condition } = view();
     const revision = Math.max(position.revision, this.#publishedRevision) as Revision;
@@ -234,14 +227,14 @@ export class FeedServer {
   }
 
   /** Tells the applier the most detailed feed mode that any fan-out currently requests. */
-  #setMode(): void {
+  #updateFeedMode(): void {
     const { clock, applier } = this.dependencies;
     const now = clock.now();
     const { mode, until } = this.#subscribers.requiredMode(now);
     if (mode !== this.#mode) applier.tell({ kind: "feed", mode });
     this.#mode = mode;
     this.#modeExpiryTimer?.cancel();
-    this.#modeExpiryTimer = mode === "off" ? undefined : clock.setTimer(until - now, () => this.#setMode());
+    this.#modeExpiryTimer = mode === "off" ? undefined : clock.setTimer(until - now, () => this.#updateFeedMode());
   }
 
   #handleElectionRequest({ payload, reply }: InboundMessage): void {
@@ -279,8 +272,8 @@ export class FeedServer {
       this.#hasWarnedOfMalformedRequest = true;
       return;
     }
-    const id = this.#nextHistoryId;
-    this.#nextHistoryId += 1;
+    const id = this.#nextHistoryReadId;
+    this.#nextHistoryReadId += 1;
     const pendingRead = {
       reply,
       requestedAt: now,

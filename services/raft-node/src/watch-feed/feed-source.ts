@@ -38,10 +38,11 @@ export const FEED_BYTES_MAX = 4 * 1024 * 1024;
  * batch, and past events on request.
  */
 export class FeedSource {
+  /** How much detail the fan-outs want: "off" is nothing, "bare" only revisions, "events" the events, and "full" the events with previous values. */
   mode: FeedMode = "off";
   readonly #historyRequests = new Deque<HistoryMessage>();
-  readonly #users = new EncodedUsers();
-  /** The auth version of the last batch. */
+  readonly #encodedUsers = new EncodedUsers();
+  /** The version of the users and roles at the time of the last feed batch. */
   #authVersion = authVersionOf(INITIAL_AUTH_STATE);
 
   constructor(
@@ -148,7 +149,7 @@ export class FeedSource {
     const { stateMachine } = state;
     try {
       const request = decodeHistoryRequest(message.request);
-      const users = request.withUsers ? this.#users.encode(stateMachine.auth) : undefined;
+      const users = request.withUsers ? this.#encodedUsers.encode(stateMachine.auth) : undefined;
       const { position } = stateMachine;
       const compactRevision =
         (request.wasSynced && retainedHistory.read(request.from.main)) ?? position.compactRevision;
@@ -172,14 +173,14 @@ export class FeedSource {
  * tokens. The result is cached until the auth state changes, because fan-outs request it every second.
  */
 export class EncodedUsers {
-  #state: AuthState | undefined;
-  #bytes: Uint8Array = EMPTY_BYTES;
+  #cachedAuthState: AuthState | undefined;
+  #cachedBytes: Uint8Array = EMPTY_BYTES;
 
   encode(state: AuthState): Uint8Array {
-    if (state === this.#state) return this.#bytes;
+    if (state === this.#cachedAuthState) return this.#cachedBytes;
     const users = [...state.users].map(([name, user]) => [name, { ...user, passwordHash: "" }] as const);
-    this.#bytes = encodeAuth({ ...state, users: new Map(users) });
-    this.#state = state;
-    return this.#bytes;
+    this.#cachedBytes = encodeAuth({ ...state, users: new Map(users) });
+    this.#cachedAuthState = state;
+    return this.#cachedBytes;
   }
 }

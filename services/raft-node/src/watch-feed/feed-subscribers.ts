@@ -12,12 +12,13 @@ const OWN_SUBJECTS_MAX = 8;
 interface FeedSubscription {
   /** Until when any messages are published on the subject. */
   readonly until: Instant;
-  /** Until when the published messages include events, and not only positions. */
+  /** Until when the published messages include events, and not only the store's revision. */
   readonly eventsUntil: Instant;
   /** Until when the events include the previous key-values. */
   readonly previousUntil: Instant;
 }
 
+/** For each feed mode, the field of a subscription that says until when that mode is wanted. The most detailed mode comes first. */
 const EXPIRY_FIELD_BY_MODE = [
   ["full", "previousUntil"],
   ["events", "eventsUntil"],
@@ -33,7 +34,7 @@ export interface FeedSubjects {
 /**
  * Tracks the fan-outs that subscribe to this member's event feed. A fan-out gets the feed either on a NATS
  * subject of its own, which may use a direct connection, or on the subject that all fan-outs share. Fan-outs
- * without watchers get only positions.
+ * without watchers get only the store's revision, without events.
  */
 export class FeedSubscribers {
   readonly #subscriptionsBySubject = new Map<string, FeedSubscription>();

@@ -21,13 +21,12 @@ const HISTORY_RESPONSE_BYTES_MAX = 1024 * 1024;
 /** Memory that an event takes in addition to its key and values. */
 const EVENT_OVERHEAD_BYTES = 100;
 
-/**
- * The time budget for one history read or one batch of watch events, measured by the cost estimates below. In
- * practice this budget keeps the applier busy for about 20 ms. `history.bench.ts` measures the costs.
- */
+/** The time budget for one history read or one batch of watch events. The time isn't measured, but estimated with the constants below. In practice this budget keeps the applier busy for about 20 ms. `history.bench.ts` measures the real times. */
 const TIME_BUDGET_MICROSECONDS = 12_000;
+/** The estimated time to read one event. */
 const EVENT_MICROSECONDS = 1;
-const LOOKUP_MICROSECONDS = 4;
+/** The estimated time to look up the previous value of an event's key. */
+const PREVIOUS_VALUE_LOOKUP_MICROSECONDS = 4;
 /**
  * The estimated read speed for events that are read but not sent. Events that are sent need no such estimate,
  * because a size limit applies to them.
@@ -53,22 +52,22 @@ export function encodeHistory(
   if (from.main < compactRevision) return encodeHistoryCompacted(revision, compactRevision);
   const responseHeader = { revision, compactRevision, fromSub: from.sub, ...auth };
   if (from.main > revision) return encodeHistoryEvents({ ...responseHeader, next: from }, []);
-  const meter = new EventCostMeter(view, withPrevious ? compactRevision : undefined);
+  const costMeter = new EventCostMeter(view, withPrevious ? compactRevision : undefined);
   const bytesMax = Math.min(request.bytesMax, HISTORY_RESPONSE_BYTES_MAX);
   const events: Event[] = [];
-  /** The last revision to read. The remainder of a partly sent revision is returned alone. */
+  /** The last revision to read. If the request starts in the middle of a revision, the response contains only the rest of that revision. */
   const lastRevision = from.sub > 0 ? from.main : revision;
   let resumePosition = { main: (lastRevision + 1) as Revision, sub: 0 };
   let isFirstEvent = true;
-  for (const { event, isInRanges } of readRangeEvents(store, from, request.ranges, meter.addScannedRows)) {
+  for (const { event, isInRanges } of readRangeEvents(store, from, request.ranges, costMeter.addScannedRows)) {
     const { main, sub } = event;
     if (main > lastRevision) break;
-    if (isInRanges) meter.add(event);
-    else meter.skip(event);
+    if (isInRanges) costMeter.add(event);
+    else costMeter.skip(event);
     // A response must make progress. So it may end only at an event that lies after the requested start
     // position.
     const mayEndHere = main > from.main || sub > from.sub;
-    if (!isFirstEvent && mayEndHere && meter.exceeds(bytesMax)) {
+    if (!isFirstEvent && mayEndHere && costMeter.exceeds(bytesMax)) {
       resumePosition = main > from.main ? { main, sub: 0 } : { main, sub };
       while (main > from.main && events.at(-1)?.main === main) events.pop();
       break;
@@ -79,7 +78,7 @@ export function encodeHistory(
   const feedEvents = withPrevious
     ? withPreviousValues(view, events, compactRevision)
     : withoutPreviousValues(events);
-  return encodeHistoryEvents({ ...responseHeader, next: resumePosition, skipped: meter.skipped }, feedEvents);
+  return encodeHistoryEvents({ ...responseHeader, next: resumePosition, skipped: costMeter.skipped }, feedEvents);
 }
 
 /**
@@ -93,10 +92,10 @@ export function fitsFeed(
   compactRevision: Revision | undefined,
   bytesMax: number,
 ): boolean {
-  const meter = new EventCostMeter(view, compactRevision);
+  const costMeter = new EventCostMeter(view, compactRevision);
   for (const event of events) {
-    meter.add(event);
-    if (meter.exceeds(bytesMax)) return false;
+    costMeter.add(event);
+    if (costMeter.exceeds(bytesMax)) return false;
   }
   return true;
 }
@@ -116,9 +115,9 @@ export function withoutPreviousValues(events: readonly Event[]): EventWithPrevio
   return events.map((event) => ({ event, prevKv: undefined }));
 }
 
-/** Adds up the cost of sending events: memory, and time of the applier. */
+/** Adds up the memory and the applier time that sending events takes. */
 class EventCostMeter {
-  /** The events and rows that were read, but aren't sent. */
+  /** The number of events and rows that were read, but aren't sent. */
   skipped = 0;
   #bytes = 0;
   #microseconds = 0;
@@ -136,9 +135,8 @@ class EventCostMeter {
     this.#bytes += EVENT_OVERHEAD_BYTES + kv.key.length + kv.value.length;
     this.#microseconds += EVENT_MICROSECONDS;
     if (this.compactRevision === undefined || supersededRevision === 0) return;
-    this.#microseconds += LOOKUP_MICROSECONDS;
-    // A stored event may not record the size of the previous value, which is then looked up. That is always
-    // so for the second change of a key within one revision.
+    this.#microseconds += PREVIOUS_VALUE_LOOKUP_MICROSECONDS;
+    // `historyBytes` is the size of the previous value, if the stored event records it. Otherwise that value is looked up. The second change of a key within one revision never records the size.
     this.#bytes +=
       historyBytes || (previousKeyValue(this.view, event, this.compactRevision)?.value.length ?? 0);
   }

@@ -2,7 +2,7 @@ import type { Revision } from "@quorate/mvcc";
 import type { Term } from "@quorate/raft";
 import type { PublisherElectionResponse, PublisherElectionRequest } from "@quorate/wire";
 
-type SourceId = PublisherElectionRequest["source"];
+type FanoutId = PublisherElectionRequest["source"];
 
 /**
  * Elects the watch fan-out that publishes events on NATS subjects. The first fan-out to ask is elected, and
@@ -15,8 +15,8 @@ type SourceId = PublisherElectionRequest["source"];
  */
 export class PublisherElection {
   #term = 0 as Term;
-  #publisher: SourceId | undefined;
-  #expiresAt = -Infinity;
+  #publisher: FanoutId | undefined;
+  #publisherExpiresAt = -Infinity;
   /**
    * The time from which any fan-out may be elected in this term. Before that time, only the current publisher
    * is accepted.
@@ -50,10 +50,10 @@ export class PublisherElection {
       this.#publisher = undefined;
       this.#openToAllFrom = now + this.options.requestMs;
     }
-    if (this.#publisher !== undefined && now >= this.#expiresAt) this.#publisher = fanoutId;
+    if (this.#publisher !== undefined && now >= this.#publisherExpiresAt) this.#publisher = fanoutId;
     if (this.#publisher === undefined && (isCurrentPublisher || now >= this.#openToAllFrom))
       this.#publisher = fanoutId;
-    if (this.#publisher === fanoutId) this.#expiresAt = now + this.options.ttlMs;
+    if (this.#publisher === fanoutId) this.#publisherExpiresAt = now + this.options.ttlMs;
     return { holder: this.#publisher, published: this.#publishedRevision };
   }
 }

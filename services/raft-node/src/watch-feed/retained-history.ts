@@ -11,8 +11,9 @@ export const RETAIN_IDLE_MS = 2000;
 export const RETAIN_MS_MAX = 30_000;
 
 interface RetainedBatch {
-  /** The position before the batch. */
+  /** The store's revision and compact revision before the batch was applied. */
   readonly before: Pick<AppliedPosition, "revision" | "compactRevision">;
+  /** When the batch was applied. */
   readonly at: number;
   /** When a watcher last read a revision between this batch and the next retained batch. */
   readAt: number;
@@ -22,6 +23,7 @@ interface RetainedCompaction {
   /** The store's compact revision before and after this compaction. */
   readonly before: Revision;
   readonly after: Revision;
+  /** When the compaction was applied. */
   readonly at: number;
 }
 
@@ -61,15 +63,16 @@ export class RetainedHistory {
       this.#compactions.push({ before: oldCompactRevision, after: newCompactRevision, at: this.clock.now() });
   }
 
+  /** Protects the history of a batch that was too large for the feed, so that its watchers can still read it. */
   retain(positionBeforeBatch: RetainedBatch["before"]): void {
     this.#pruneAndPeekBatch();
     this.#batches.push({ before: positionBeforeBatch, at: this.clock.now(), readAt: -Infinity });
   }
 
   /**
-   * Records a read from `revision` on.
+   * Records that a watcher reads the history from `revision` on.
    *
-   * @returns The compact revision that applies to it, or `undefined` if that history isn't retained.
+   * @returns The older compact revision that applies to this read, or `undefined` if the requested history isn't retained.
    */
   read(revision: Revision): Revision | undefined {
     const positionBeforeOldestBatch = this.#pruneAndPeekBatch()?.before;

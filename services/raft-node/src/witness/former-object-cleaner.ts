@@ -6,8 +6,8 @@ import type { WitnessStores } from "@quorate/witness";
  * The maximum number of attempts to delete an object, which take about ten minutes in all. The limit is
  * needed because a former witness store may be gone for good.
  */
-const ATTEMPTS_MAX = 10;
-const BACKOFF = { firstMs: 1000, maxMs: 300_000 };
+const DELETE_ATTEMPTS_MAX = 10;
+const DELETE_BACKOFF = { firstMs: 1000, maxMs: 300_000 };
 
 /**
  * Deletes the tie-breaker objects in the witness store that the voters no longer use. Otherwise a member that
@@ -36,8 +36,8 @@ export class FormerObjectCleaner {
       this.#deletionAttempts.set(witnessKey, attempts);
       stores.delete(witnessKey).catch((error: unknown) => {
         attempts.failures += 1;
-        if (attempts.failures < ATTEMPTS_MAX)
-          attempts.nextAt = clock.now() + backOffMs(BACKOFF, attempts.failures);
+        if (attempts.failures < DELETE_ATTEMPTS_MAX)
+          attempts.nextAt = clock.now() + backOffMs(DELETE_BACKOFF, attempts.failures);
         else
           logger.warn("can't delete a former object of the witness", {
             object: witnessKey,

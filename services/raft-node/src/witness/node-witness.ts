@@ -40,6 +40,7 @@ export interface NodeWitnessDependencies {
   readonly subjects: Subjects;
   readonly raft: ActorRef<RaftMessage>;
   readonly status: () => RaftStatus;
+  /** Whether this member's log certainly lacks the entry. */
   readonly lacks: (entry: EntryId) => boolean;
   readonly clock: Clock;
   readonly wallClock: () => number;
@@ -48,17 +49,14 @@ export interface NodeWitnessDependencies {
   readonly membership: Membership;
 }
 
-/**
- * The maximum duration of each of the two waits in a graceful stop, in election timeouts. Before the
- * leadership transfer, the member waits for a new witness object. After the transfer, it waits for the
- * remaining voters to claim that object.
- */
+/** A graceful stop waits twice, each time for at most this many election timeouts. Before the leadership transfer, the member waits for a new witness object. After the transfer, it waits for the remaining voters to claim that object. */
 const STOP_WAIT_ELECTION_TIMEOUTS = 3;
 /**
  * How long a new voter stays unready at most while it waits for a new witness object, in election timeouts.
  * This is a little more than the longest delay before the leader creates such an object.
  */
 const RENEWAL_WAIT_ELECTION_TIMEOUTS = 70;
+/** How often a stopping voter asks the leader whether the other voters can continue without it. */
 const STOP_CONSENT_POLL_MS = 20;
 /**
  * How long a stopping voter waits before it lets the other voters claim the witness. They may be about to
@@ -76,7 +74,9 @@ const FAULT_REPORT_INTERVAL_MS = 2000;
  * It does nothing in a cluster without a witness.
  */
 export class NodeWitness {
+  /** Reads and claims witness objects for Raft. */
   readonly client: WitnessClient;
+  /** Sets, moves and removes the witness while this member leads. */
   readonly changes: WitnessChanges;
   readonly #stores: WitnessStores;
   readonly #messages: WitnessMessages;
@@ -90,7 +90,9 @@ export class NodeWitness {
   #membership: Membership;
   #stopAnnouncedAt: number | undefined;
   #faultReportedAt = -Infinity;
+  /** The latest report from another voter that can't use the witness object. The report is valid until the time `until`. */
   #peerFault: { readonly object: string; readonly why: string; readonly until: number } | undefined;
+  /** The time at which this member stops waiting for a new witness object, and reports itself ready anyway. */
   #awaitsRenewalUntil: number | undefined;
 
   constructor(
@@ -156,6 +158,7 @@ export class NodeWitness {
     return Object.values(pickWitnessKeys(this.#membership.configuration));
   }
 
+  /** How long a member may know no leader before that counts as the loss of the leader. The time depends on whether there is a witness. */
   get leaderLostAfterMs(): number {
     return leaderLostAfterMs(this.options.electionTimeoutMs, this.witnessKeys.length > 0);
   }
@@ -168,8 +171,7 @@ export class NodeWitness {
   get awaitsRenewal(): boolean {
     const { status } = this;
     if (!this.#isWitnessInUse || status === undefined) {
-      // A voter that was ready never becomes unready for this reason. Only a learner may still have to wait,
-      // after its promotion.
+      // This member is a voter and needs no witness object, so it is ready, and never waits for one later. A learner may still have to wait, after its promotion.
       if (isVoter(this.#membership.configuration, this.options.memberId))
         this.#awaitsRenewalUntil = -Infinity;
       return false;
@@ -211,9 +213,9 @@ export class NodeWitness {
 
   stop(): void {
     this.#messages.close();
-    const close = (): void => this.#stores[Symbol.dispose]();
-    if (this.#stopAnnouncedAt === undefined) close();
-    else this.stopped = this.#progressNotes.writeLast().then(close);
+    const closeStores = (): void => this.#stores[Symbol.dispose]();
+    if (this.#stopAnnouncedAt === undefined) closeStores();
+    else this.stopped = this.#progressNotes.writeLast().then(closeStores);
   }
 
   tick(): void {

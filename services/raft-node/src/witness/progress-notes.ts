@@ -9,6 +9,7 @@ import { entryForNextNote, noteIntervalMs } from "./witness-rules";
 export interface ProgressNotesDependencies {
   readonly stores: WitnessStores;
   readonly status: () => RaftStatus;
+  /** Returns this member's current latency to the witness store. */
   readonly latencyMs: () => number;
   readonly clock: Clock;
   readonly wallClock: () => number;
@@ -17,6 +18,7 @@ export interface ProgressNotesDependencies {
 
 interface NoteWriteAttempt {
   readonly at: number;
+  /** The committed entry that the note records. */
   readonly committed: EntryId;
   isRunning: boolean;
   failure: string | undefined;
@@ -28,15 +30,15 @@ interface NoteWriteAttempt {
  */
 const NOTE_WRITE_TIMEOUT_MS = 2000;
 
-/** Resolves when a write has ended, with or without success, or has taken too long. */
-export function awaitNoteWrite(write: Promise<void>, clock: Clock): Promise<void> {
+/** Resolves when the write of a progress note has ended, with or without success, or has taken too long. */
+export function awaitNoteWrite(noteWrite: Promise<void>, clock: Clock): Promise<void> {
   return new Promise((resolve) => {
     const timer = clock.setTimer(NOTE_WRITE_TIMEOUT_MS, resolve);
     const onWriteSettled = (): void => {
       timer.cancel();
       resolve();
     };
-    write.then(onWriteSettled, onWriteSettled);
+    noteWrite.then(onWriteSettled, onWriteSettled);
   });
 }
 
@@ -96,12 +98,12 @@ export class ProgressNotes {
   async writeLast(): Promise<void> {
     const { clock, status } = this.dependencies;
     if (this.#attempts.size === 0) return;
-    const write = async (): Promise<void> => {
+    const writeFinalNotes = async (): Promise<void> => {
       await Promise.all(this.#writesInFlight); // an earlier note must not overtake this one
       for (const witnessKey of this.#attempts.keys()) this.#write(witnessKey, status().committed, true);
       await Promise.all(this.#writesInFlight);
     };
-    await awaitNoteWrite(write(), clock);
+    await awaitNoteWrite(writeFinalNotes(), clock);
   }
 
   #write(witnessKey: string, committed: EntryId, isStopped: boolean): void {

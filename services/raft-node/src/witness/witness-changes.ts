@@ -42,8 +42,9 @@ export interface WitnessChangesDependencies {
  */
 type WitnessChangeOutcome = "done" | "busy" | { readonly failure: string };
 
+/** The time limit for testing that a witness store lets only one of several concurrent claims win. */
 const STORE_TEST_TIMEOUT_MS = 60_000;
-/** How long the leader waits for its own entries to be applied. */
+/** How long the leader waits for its change of the witness to be applied. */
 const APPLY_TIMEOUT_MS = 3000;
 /**
  * The backoff after a failed change. Testing a witness store takes several hundred requests, so a test is
@@ -57,10 +58,7 @@ export class WitnessChanges {
   failure: string | undefined;
   #changeInProgress:
     { readonly address: string; readonly outcome: Promise<WitnessChangeOutcome> } | undefined;
-  /**
-   * The store address and voter list that last passed the store test. Kept until their change is done, so
-   * that a retry skips the test.
-   */
+  /** The store address and the list of voters that last passed the test of the witness store. The value is kept until the change that needed the test is done, so that a retry skips the test. */
   #testedStoreAndVoters: string | undefined;
   /**
    * True if a voter was down during the last test of the store. That voter may be unable to write, so the
@@ -92,7 +90,11 @@ export class WitnessChanges {
     return this.#changeInProgress !== undefined;
   }
 
-  /** Begins the change that is due, if any. See {@link planWitness} for `isHurried`. */
+  /**
+   * Begins the change of the witness that is due, if any.
+   *
+   * @param isHurried Replaces the witness object now, without the usual wait. See {@link planWitness}.
+   */
   tick(isHurried = false): void {
     const { status, membership, clock } = this.dependencies;
     const { address } = this;
@@ -102,8 +104,7 @@ export class WitnessChanges {
       : undefined;
     if (plan === undefined) this.failure = undefined;
     else if (this.#rejectedStore?.address === address) this.failure = this.#rejectedStore.why;
-    // This doesn't count as a failed attempt, so the change begins without backoff as soon as enough voters
-    // are back.
+    // A missing majority doesn't count as a failed attempt. So the change begins without backoff as soon as enough voters are back.
     else if (plan.needsObject && !this.#isMajority(responsiveVoters(status())))
       this.failure ??= "a new object needs a majority of the voters";
     else if (clock.now() >= this.#nextAttemptAt) void this.#beginChange(plan);
@@ -200,21 +201,19 @@ export class WitnessChanges {
       await this.#testWitnessStore(address);
       this.#testedStoreAndVoters = plannedStoreAndVoters;
     }
-    // An operator may move the witness while half of the voters serve alone, so a requested move needs no
-    // majority. In that case the new object is claimed at once, and so never provides fault tolerance.
+    // An operator may move the witness to another store while half of the voters serve alone. So a requested move needs no majority. The serving half then claims the new object at once, and that object provides no fault tolerance.
     const isRequestedMove = address !== this.address;
     const witnessKey = needsObject ? await this.#createWitnessObject(address, !isRequestedMove) : undefined;
     const change = { kind: "witness", address, ...(witnessKey && { object: witnessKey }) } as const;
     const outcome = storeAndVoters() === plannedStoreAndVoters ? await this.#propose(change) : "refused";
-    // Delete the new object only after a definite refusal. After an unknown outcome the change may have been
-    // applied, and a joint configuration with a missing object would need a majority to end.
+    // Delete the new object only after a definite refusal. If the outcome is unknown, the change may have been applied. The cluster would then be in a joint configuration whose object is missing, and could leave it only with a majority.
     if (outcome === "refused" && witnessKey !== undefined)
       this.dependencies.stores.delete(witnessKey).catch(() => undefined);
     if (outcome !== "applied") return "busy";
-    let text = "the witness is renewed";
-    if (address === "") text = "the witness is removed";
-    else if (needsStoreTest) text = "the witness is set";
-    logger.info(text, { address });
+    let logMessage = "the witness is renewed";
+    if (address === "") logMessage = "the witness is removed";
+    else if (needsStoreTest) logMessage = "the witness is set";
+    logger.info(logMessage, { address });
     this.#rejectedStore = undefined;
     this.#testedStoreAndVoters = undefined;
     this.failure = undefined;
@@ -226,15 +225,16 @@ export class WitnessChanges {
   async #testWitnessStore(address: string): Promise<void> {
     const { stores, status, membership } = this.dependencies;
     const contenders = votersThatAreUp(status()).map((voter) => this.#createContender(voter, address));
-    const prefix = `${this.#newObjectName()}-test`;
+    const testObjectPrefix = `${this.#newObjectName()}-test`;
     await stores.use(
       address,
-      (store, signal) => testStore(store, prefix, contenders, signal),
+      (store, signal) => testStore(store, testObjectPrefix, contenders, signal),
       STORE_TEST_TIMEOUT_MS,
     );
     this.#hasUntestedVoters = contenders.length < membership().configuration.incoming.length;
   }
 
+  /** Returns a function-based stand-in for a voter. Calling its `contend` asks that voter to try to claim an object in the witness store. */
   #createContender(voter: MemberId, address: string): Contender {
     const { messages, membership } = this.dependencies;
     const name = memberNameOrId(membership(), voter);

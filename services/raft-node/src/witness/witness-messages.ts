@@ -7,10 +7,7 @@ import * as z from "zod";
 import { requestOnBootstrapSubject, serveBootstrapSubject } from "../messages/bootstrap-subject";
 
 const WITNESS_QUERY = z.discriminatedUnion("kind", [
-  /**
-   * Asks a voter to compete in claiming a test object, to check that the store lets only one claim win. If
-   * `halves` is empty, the voter only checks that the object exists.
-   */
+  /** Asks a voter to compete in claiming a test object, to check that the store lets only one claim win. `halves` has one id for each claim that the voter should attempt. If it is empty, the voter only checks that the object exists. */
   z.object({ kind: z.literal("witness-race"), object: z.string(), halves: z.array(ID).readonly() }),
   /** Tells the leader that a voter is about to stop. */
   z.object({ kind: z.literal("witness-stop"), member: ID.transform((id) => id as MemberId) }),
@@ -26,18 +23,17 @@ const WITNESS_QUERY_ENVELOPE = z.object({
 });
 
 const WITNESS_RESPONSE = z.object({
+  /** The result of a "witness-race": whether the test object was missing, and which claims won. */
   contest: z.object({ isMissing: z.boolean(), winners: z.array(ID).readonly() }).optional(),
   failure: z.string().optional(),
+  /** The response to "witness-stop": whether the other voters can continue without the stopping voter. */
   mayStop: z.boolean().optional(),
 });
 
 export type WitnessQuery = z.infer<typeof WITNESS_QUERY>;
 export type WitnessResponse = z.infer<typeof WITNESS_RESPONSE>;
 
-/**
- * Carries the queries about the witness between members, as JSON on the bootstrap subject, where only members
- * may publish.
- */
+/** Carries queries about the witness between members, as JSON. It uses the NATS subject that members also use to bootstrap a cluster, because only members may publish there. */
 export class WitnessMessages {
   #subscription: Subscription | undefined;
 

@@ -17,11 +17,7 @@ export type LeaderStatus = Pick<RaftStatus, "memberId" | "configuration" | "peer
  * the store still accepts writes.
  */
 const IDLE_PROGRESS_NOTE_INTERVAL_MS = 3 * NOTE_INTERVAL_MS;
-/**
- * The parts of the head start that the leader gets when both halves of the voters race to claim the witness
- * object. A claim takes three sequential requests to the store. The margin allows for a busy machine, and for
- * a first attempt that fails.
- */
+/** After a network partition, both halves of the voters race to claim the witness object, and the leader's half gets a head start. The head start is the time of `requests` requests to the store, plus `marginMs`. A claim takes three sequential requests. The margin allows for a busy machine, and for a first attempt that fails. */
 const LEADER_HEAD_START = { requests: 3, marginMs: 300 };
 
 export interface WitnessPlan {
@@ -29,6 +25,7 @@ export interface WitnessPlan {
   readonly address: string;
   /** True if the voters haven't used this store together yet, so that they must test it first. */
   readonly needsStoreTest: boolean;
+  /** True if a witness object must be created. Only an even number of voters needs one. */
   readonly needsObject: boolean;
 }
 

@@ -13,6 +13,7 @@ export interface WitnessKnowledge {
   readonly leaderWitnessStatus: RaftStatus["witness"];
   /** Why the leader has failed to give the voters a new witness object, if it has. */
   readonly changeFailure: string | undefined;
+  /** Returns what this voter last saw of the witness object with the given key. */
   readonly observationOf: (
     object: string,
   ) => Pick<WitnessObservation, "object" | "missed" | "failure"> | undefined;
@@ -23,8 +24,7 @@ export interface WitnessKnowledge {
  */
 export function computeWitnessStatus(knowledge: WitnessKnowledge): WitnessFacts {
   const { configuration, hasLeader, observationOf } = knowledge;
-  // Report that this voter lacks entries from the other voters' progress notes only while it has no leader. A
-  // follower that merely lags is briefly behind these notes too, but it has a leader.
+  // The progress notes of other voters may name entries that this voter lacks. Report that only while this voter has no leader. A healthy follower also lags behind these notes now and then, but it has a leader.
   const isBehind =
     !hasLeader &&
     Object.values(pickWitnessKeys(configuration)).some(
@@ -41,9 +41,7 @@ function computeWitnessState({
   observationOf,
 }: WitnessKnowledge): WitnessFacts {
   const { incoming, incomingObject, outgoingObject } = configuration;
-  // During a joint configuration there are two witness objects. If half of the voters has claimed the
-  // outgoing object, that half serves alone until the change ends. But the change may have ended without this
-  // voter knowing, so a claim on the incoming object takes precedence.
+  // A joint configuration has two witness objects. If half of the voters have claimed the outgoing object, that half serves alone until the change ends. But the change may have ended without this voter knowing. So the incoming object is checked for a claim first.
   for (const witnessKey of [incomingObject, outgoingObject].filter((key) => key !== undefined)) {
     const { object: storedObject, failure = changeFailure } = observationOf(witnessKey) ?? {};
     const claimingVoters =

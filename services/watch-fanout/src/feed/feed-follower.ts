@@ -55,10 +55,7 @@ const CUT_OFF_AFTER_MS_MIN = 3000;
  * node, which reports a leader now and then, would never count as cut off.
  */
 const STABLE_LEADER_MS = 3000;
-/**
- * The member in this process counts as stuck if it applies nothing while this many responses from the leader
- * report a later revision.
- */
+/** The member in this process counts as stuck if the leader reports a later revision this many times, and the member applies nothing meanwhile. */
 const RESPONSES_UNTIL_STUCK = 5;
 
 export type FeedMessage =
@@ -77,6 +74,7 @@ export interface FeedFollowerDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly fanout: ActorRef<FeedMessage>;
+  /** Builds this fan-out's status report, which is sent with each renewal of the feed subscription. */
   readonly statusReport?: () => FeedRequest["note"];
   /**
    * Returns the id of the member in this process while the leader is at another site. The fan-out then takes
@@ -104,7 +102,7 @@ export class FeedFollower {
    * The memory arena for received batches of events. Nothing else is allocated in it, so that the cached
    * recent events don't keep unrelated data in memory.
    */
-  readonly #eventMemory = new ByteArena();
+  readonly #eventArena = new ByteArena();
   readonly #nodeDirectory: NodeDirectory;
   readonly #connectionStatusSubscription: Subscription;
   #followedNode: MemberId | undefined;
@@ -114,7 +112,7 @@ export class FeedFollower {
    * The subscription to the subject on which the node publishes its events for all fan-outs. It is used if
    * the node doesn't send them to {@link #inbox}.
    */
-  #sharedFeed: Subscription | undefined;
+  #sharedFeedSubscription: Subscription | undefined;
   #renewalTimer: Timer | undefined;
   readonly #lastFailureTimes = new Map<MemberId, number>();
   #missedResponses = 0;
@@ -124,14 +122,9 @@ export class FeedFollower {
    * response.
    */
   #lastRequestNumber = 0;
-  /**
-   * How many responses of the followed node have reported no leader since that node last had a stable leader.
-   */
+  /** How many responses from the followed node have reported no leader. The count is reset when that node has a stable leader. */
   #leaderlessResponses = 0;
-  /**
-   * The total time without a leader since there was last a stable leader. The total isn't reset when the
-   * fan-out switches nodes, because the next node may have no leader either.
-   */
+  /** The time spent without a leader, summed up since the last stable leader. The sum isn't reset when the fan-out switches nodes, because the next node may have no leader either. */
   #leaderlessMs = 0;
   /**
    * The time since which every response of the followed node has reported a leader. `undefined` if the latest
@@ -140,6 +133,7 @@ export class FeedFollower {
   #hasLeaderSince: number | undefined;
   #wantsEvents = false;
   #wantsPreviousValues = false;
+  /** The time of the last response from a node, or of the last "feed-lost" message. The feed counts as lost `FEED_LOST_AFTER_MS` later. */
   #feedLostTimerStartedAt: number;
   /** When the followed node last responded with its position (its current revision). */
   #lastPositionAt: number | undefined;
@@ -377,7 +371,7 @@ export class FeedFollower {
     this.#lastPositionAt = this.dependencies.clock.now();
     this.#feedLostTimerStartedAt = this.#lastPositionAt;
     if (position.atOwnSubject) this.#unsubscribeFromSharedFeed();
-    else if (this.#sharedFeed === undefined) return this.#subscribeToSharedFeed(followedNode);
+    else if (this.#sharedFeedSubscription === undefined) return this.#subscribeToSharedFeed(followedNode);
     const isCutOff = this.#leaderlessMs >= Math.max(CUT_OFF_AFTER_MS_MIN, position.leaderLostAfterMs);
     this.dependencies.fanout.tell({ kind: "position", position, isCutOff });
     if (position.leader === undefined) this.#leaderlessResponses += 1;
@@ -438,14 +432,14 @@ export class FeedFollower {
   #subscribeToSharedFeed(followedNode: MemberId): void {
     const { transport, subjects } = this.dependencies;
     invariant(followedNode === this.#followedNode, "a fan-out hears the feed of one node at a time");
-    this.#sharedFeed = transport.subscribe(subjects.feed(followedNode), this.#onFeedBatch);
+    this.#sharedFeedSubscription = transport.subscribe(subjects.feed(followedNode), this.#onFeedBatch);
     // Ask for the node's revision again, because events before the subscription were missed.
     this.#renewSubscription();
   }
 
   #unsubscribeFromSharedFeed(): void {
-    this.#sharedFeed?.unsubscribe();
-    this.#sharedFeed = undefined;
+    this.#sharedFeedSubscription?.unsubscribe();
+    this.#sharedFeedSubscription = undefined;
   }
 
   #abandonFailedNode(failedNode: MemberId): void {
@@ -462,7 +456,7 @@ export class FeedFollower {
   }
 
   readonly #onFeedBatch = (message: InboundMessage): void => {
-    const batch = tryDecode(decodeFeedBatch, retainPayload(message, this.#eventMemory));
+    const batch = tryDecode(decodeFeedBatch, retainPayload(message, this.#eventArena));
     if (batch === undefined) return this.dependencies.logger.warn("ignored a malformed feed batch", {});
     this.dependencies.fanout.tell({ kind: "feed", batch, trace: traceContextOf(message.headers) });
   };

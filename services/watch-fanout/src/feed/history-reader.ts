@@ -22,17 +22,15 @@ const READ_TIMEOUT_MS = { min: 2000, max: 60_000 };
  */
 const EMPTY_HOME_READS_MAX = 50;
 
-/**
- * How long history reads avoid the member in this process. `lacking` applies to revisions that the member
- * hadn't reached yet. `failed` applies to all revisions after a failed read.
- */
+/** How long history reads avoid the member in this process. If the member hadn't reached some revisions yet, it is avoided for those revisions, for `lacking`. After a failed read it is avoided for all revisions, for `failed`. */
 const AVOID_HOME_MS = { lacking: 1000, failed: 30_000 };
 
+/** The result of a history query whose revisions have been compacted. */
 type CompactedHistoryResult = HistoryQuery & { readonly compactRevision: Revision };
 
 export interface HistoryMessage {
   readonly kind: "history";
-  /** The events, or the first revision that is not compacted. */
+  /** The events that were read. If they are compacted, it holds the compact revision instead. */
   readonly read: (HistoryChunk & AuthStamp) | CompactedHistoryResult;
 }
 
@@ -48,7 +46,7 @@ export interface HistoryReaderDependencies {
   readonly homeMember?: MemberId | undefined;
   readonly fanout: ActorRef<HistoryMessage>;
   readonly nextQuery: () => HistoryQuery | undefined;
-  /** The trace of a watcher that waits for history, if one is traced. */
+  /** Returns the trace context of a watcher that waits for history, if any such watcher is traced. */
   readonly trace: () => TraceContext | undefined;
 }
 
@@ -63,12 +61,14 @@ export interface HistoryReaderDependencies {
  */
 export class HistoryReader {
   readonly #requests: HistoryRequests;
+  /** Where the previous read went, and how long it took. The next timeout is based on it. */
   #lastRead: { readonly member: MemberId; readonly tookMs: number } | undefined;
   /**
    * The "compacted" response from the node whose feed is followed. It is kept while the read is repeated at
    * the member in this process, which may still have the events.
    */
   #deferredCompactedResult: CompactedHistoryResult | undefined;
+  /** The number of consecutive reads for which the member in this process returned no events. */
   #emptyHomeReads = 0;
   /**
    * The revisions that the member in this process is assumed to lack: those starting at `from`. Until the
@@ -116,7 +116,7 @@ export class HistoryReader {
       if (this.#isTryingHomeMemberFirst && !this.#acceptHomeResponse(query, response)) return this.readNext();
       const mayHomeMemberRetainEvents =
         query.wasSynced === true && homeMember !== undefined && member !== homeMember;
-      const earlierCompacted = this.#deferredCompactedResult;
+      const earlierCompactedResult = this.#deferredCompactedResult;
       this.#deferredCompactedResult =
         mayHomeMemberRetainEvents && response?.kind === "compacted"
           ? { ...query, compactRevision: response.compactRevision }
@@ -124,10 +124,9 @@ export class HistoryReader {
       if (this.#deferredCompactedResult !== undefined) return this.readNext();
       const isRefused = response === undefined && this.#lastRead.tookMs < timeoutMs;
       const isEmpty = response?.kind === "events" && !isAfter(response.next, query.from);
-      if (earlierCompacted !== undefined && this.#shouldGiveUpOnHomeMember(isRefused, isEmpty))
-        return this.dependencies.fanout.tell({ kind: "history", read: earlierCompacted });
-      // Discard a response that starts at a different event within the revision than requested, because it
-      // would repeat events.
+      if (earlierCompactedResult !== undefined && this.#shouldGiveUpOnHomeMember(isRefused, isEmpty))
+        return this.dependencies.fanout.tell({ kind: "history", read: earlierCompactedResult });
+      // A revision may have several events. Discard a response that starts at another one of them than requested, because it would repeat events.
       if (response === undefined || (response.kind === "events" && response.fromSub !== query.from.sub)) {
         follower.checkNode(member);
         return this.#requests.pause();
@@ -143,7 +142,7 @@ export class HistoryReader {
               authVersion: response.authVersion,
             };
       this.dependencies.fanout.tell({ kind: "history", read: readResult });
-      // No new events, so the node is lagging.
+      // The response has no new events, so the node is lagging. Wait before the next read.
       if ("next" in readResult && !isAfter(readResult.next, query.from)) this.#requests.pause();
     });
   }

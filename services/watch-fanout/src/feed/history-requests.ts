@@ -27,6 +27,7 @@ export class HistoryRequests {
     private readonly resume: () => void,
   ) {}
 
+  /** Whether a request may be sent now: none is in flight, and no pause is running. */
   get isReady(): boolean {
     return this.#inFlightRead === undefined && this.#pauseTimer === undefined && !this.#isClosed;
   }

@@ -15,10 +15,7 @@ export interface RevisionQuery {
    * request is waiting.
    */
   readonly requestNumber: number;
-  /**
-   * False if the users and roles known to the followed node are sufficient, so that the query needs no
-   * quorum.
-   */
+  /** False if the query needs no quorum. That is so when the followed node's version of the users and roles is sufficient. */
   readonly linearizable: boolean;
 }
 
@@ -56,6 +53,7 @@ export interface RevisionReaderDependencies {
  */
 export class RevisionReader {
   readonly #requests: HistoryRequests;
+  /** True if the previous query to the leader failed. The next query then goes to the followed node. */
   #hasLeaderFailed = false;
 
   constructor(private readonly dependencies: RevisionReaderDependencies) {

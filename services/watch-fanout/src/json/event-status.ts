@@ -17,8 +17,9 @@ export interface EventStatus {
   readonly reason?: string;
   /** The revision up to which events are published. Left out while unknown. */
   readonly published_revision?: string;
+  /** The NATS subject on which the changes of the requested key or prefix appear. */
   readonly subject: string;
-  /** If `--event-prefixes` restricts publishing to a part of `subject`, the subjects of that part. */
+  /** Set if `--event-prefixes` allows publishing only some of the keys under `subject`. It lists the subjects that are published. */
   readonly only?: readonly string[];
 }
 
@@ -29,10 +30,11 @@ export interface PublishingState {
   readonly published: Revision;
   /** True if no changes may be published, because authentication is on and `--event-prefixes` isn't set. */
   readonly isPublishingForbidden: boolean;
+  /** The key prefixes from `--event-prefixes`. If set, only their changes are published. */
   readonly prefixes?: readonly Uint8Array[] | undefined;
 }
 
-const SLASH = 0x2f;
+const SLASH_BYTE = 0x2f;
 
 /**
  * Why nothing is published while authentication is on. The broker doesn't know roles, so every subscriber
@@ -78,7 +80,7 @@ function parseRange(payload: Uint8Array, encoding: JsonEncoding): KeyRange | und
 }
 
 function toEventSubject({ key, rangeEnd }: KeyRange, subjects: Subjects): string {
-  if (rangeEnd !== undefined && key.at(-1) !== SLASH)
+  if (rangeEnd !== undefined && key.at(-1) !== SLASH_BYTE)
     throw new JsonRequestError("key: subjects have a wildcard only for keys below a slash, such as jobs/");
   const subject =
     rangeEnd === undefined ? keyEventsSubject(subjects, key) : prefixEventsSubject(subjects, key);

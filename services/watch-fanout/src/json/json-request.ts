@@ -13,6 +13,7 @@ import { decodeWatchRequest } from "@quorate/wire";
 export interface ResumePosition {
   /** The revision to resume at. 0 means that only new events are wanted. */
   readonly revision: Revision;
+  /** How many events of `revision` the subscriber already has. */
   readonly events: number;
 }
 
@@ -51,7 +52,7 @@ export class JsonRequestError extends Error {
 /** How keys and values are written: in base64 as in etcd, or as text. */
 export type JsonEncoding = "application/json" | "text/json";
 
-const OPEN_BRACE = 0x7b;
+const OPEN_BRACE_BYTE = 0x7b;
 
 /**
  * Returns the JSON encoding of a watch request, or `undefined` if the request is protobuf. A request without
@@ -60,7 +61,7 @@ const OPEN_BRACE = 0x7b;
 export function jsonEncodingOf({ payload, headers }: InboundMessage): JsonEncoding | undefined {
   const contentType = headerOf(headers, "content-type")?.toLowerCase() ?? "";
   if (contentType.startsWith("text/json")) return "text/json";
-  return contentType.startsWith("application/json") || payload[0] === OPEN_BRACE
+  return contentType.startsWith("application/json") || payload[0] === OPEN_BRACE_BYTE
     ? "application/json"
     : undefined;
 }
@@ -111,13 +112,13 @@ function toWatchRequest(json: JsonValue, encoding: JsonEncoding): JsonWatchReque
   };
 }
 
-function parseStartRevision(start: JsonValue | undefined): ResumePosition {
-  if (start === undefined || start === null) return FROM_NOW;
+function parseStartRevision(startRevision: JsonValue | undefined): ResumePosition {
+  if (startRevision === undefined || startRevision === null) return FROM_NOW;
   const position =
-    typeof start === "object" || typeof start === "boolean" ? undefined : parseResumePosition(`${start}`);
+    typeof startRevision === "object" || typeof startRevision === "boolean" ? undefined : parseResumePosition(`${startRevision}`);
   if (position !== undefined) return position;
   throw new JsonRequestError(
-    `start_revision: it must be a revision, or the next_revision of a message, not ${describeValue(start)}`,
+    `start_revision: it must be a revision, or the next_revision of a message, not ${describeValue(startRevision)}`,
   );
 }
 

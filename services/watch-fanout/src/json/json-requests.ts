@@ -26,6 +26,7 @@ export class JsonRequests {
     private readonly transport: Transport,
     /** Queues a request for the actor. Calls `refuse` if too many requests wait. */
     private readonly enqueue: (request: JsonOpenMessage, message: InboundMessage, refuse: () => void) => void,
+    /** Returns whether, and how far, this fan-out publishes changes as NATS messages. */
     private readonly publishing: () => PublishingState,
   ) {}
 

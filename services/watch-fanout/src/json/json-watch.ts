@@ -6,6 +6,7 @@ import { GrpcCode } from "@quorate/grpc";
 import { messageToJson, type JsonValue, type RevisionTraces, type WatchOrigin } from "@quorate/protocol";
 import type { Refusal } from "../watch-permissions";
 
+/** The size limits of a JSON watch. See {@link JsonWatchOptions}. */
 export const WATCH_LIMITS = { messageBytes: 256 * 1024, watchBytes: 4 * 1024 * 1024 };
 
 export interface JsonWatchOptions {
@@ -26,7 +27,7 @@ type EventsItem = Extract<WatchItem, { kind: "events" }>;
  */
 export class JsonWatch {
   readonly #request: JsonWatchRequest;
-  #sequence = 0;
+  #lastSequenceNumber = 0;
   #sentBytes = 0;
   /** Where the subscriber resumes after the last message. */
   #resumePosition: ResumePosition;
@@ -55,7 +56,7 @@ export class JsonWatch {
     return this.#sentBytes >= this.options.watchBytes;
   }
 
-  /** Yields the messages to send for an item, in order. */
+  /** Yields the JSON messages for one item of the watcher's output, in order. An item is a batch of events, or a notice such as "created" or "compacted". */
   *messages(item: WatchItem, origin: WatchOrigin, traces?: RevisionTraces): Generator<string, void> {
     switch (item.kind) {
       case "created":
@@ -80,8 +81,7 @@ export class JsonWatch {
   heartbeat(revision: Revision, isBehind: boolean, origin: WatchOrigin): string {
     if (!isBehind && this.#resumePosition.revision <= revision)
       this.#resumePosition = { revision: (revision + 1) as Revision, events: 0 };
-    // While the watch is catching up, the revision in the header must stay below the events that haven't been
-    // sent yet.
+    // While the watch is catching up, the header's revision must stay below the revisions of the unsent events.
     const headerRevision = isBehind
       ? Math.min(revision, Math.max(0, this.#resumePosition.revision - 1))
       : revision;
@@ -98,8 +98,8 @@ export class JsonWatch {
 
   /** Returns the last message of a watch that can't be resumed. */
   canceledMessage(reason: string, fields: { readonly [name: string]: JsonValue } = {}): string {
-    this.#sequence += 1;
-    return JSON.stringify({ sequence: this.#sequence, canceled: true, cancel_reason: reason, ...fields });
+    this.#lastSequenceNumber += 1;
+    return JSON.stringify({ sequence: this.#lastSequenceNumber, canceled: true, cancel_reason: reason, ...fields });
   }
 
   #compactedMessage(compactRevision: Revision, origin: WatchOrigin): string {
@@ -132,7 +132,7 @@ export class JsonWatch {
       // Skip events that the subscriber has already received from an earlier watch.
       if (revision === from.revision && earlierEventsOfRevision < from.events) continue;
       if (eventTextBytes >= this.options.messageBytes) {
-        // The header has the previous revision, because this event hasn't been sent yet.
+        // The message is full, so send it without the current event. Its header has the revision before that event's.
         yield this.#eventsMessage(eventTexts, (revision - 1) as Revision, origin);
         eventTexts = [];
         eventTextBytes = 0;
@@ -160,9 +160,9 @@ export class JsonWatch {
     revision: Revision,
     origin: WatchOrigin,
   ): string {
-    this.#sequence += 1;
+    this.#lastSequenceNumber += 1;
     const header = toJsonHeader(revision, origin);
-    return JSON.stringify({ sequence: this.#sequence, ...fields, ...this.#resumeFields, header });
+    return JSON.stringify({ sequence: this.#lastSequenceNumber, ...fields, ...this.#resumeFields, header });
   }
 
   get #resumeFields(): { readonly [name: string]: JsonValue } {

@@ -30,15 +30,14 @@ export type EventPublisherMessage =
  * messages. Subscribers use other ids.
  */
 export const EVENT_PUBLISHER_STREAM_ID = 0n as StreamId;
+/** The watcher's number within the publisher's stream, which has only one watcher. */
 const ONLY_WATCHER_NUMBER = 1 as WatcherNumber;
 const EVERY_KEY: KeyRange = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
 
 interface PublishedPosition {
-  /**
-   * The sequence number of the last delivery that was published. `revision` is the last revision in that
-   * delivery.
-   */
+  /** The sequence number of the last delivery (a batch of events from the watch stream) that was published. */
   readonly sequence: number;
+  /** The last revision in that delivery. */
   readonly revision: Revision;
 }
 
@@ -60,6 +59,7 @@ export class EventPublisher {
    */
   #firstFollowedRevision: Revision | undefined;
   #isStreamOpen = false;
+  /** How far events have been sent to the broker, whether it has confirmed them or not. */
   #sentPosition: PublishedPosition = { sequence: 0, revision: 0 as Revision };
   /**
    * The position that the flush in progress will confirm. It is "void" if the watch stream was closed during
@@ -83,10 +83,7 @@ export class EventPublisher {
     return this.#publishedRevision;
   }
 
-  /**
-   * Records the revision at which a new `WatchHub` starts. The first election of a publisher takes seconds,
-   * and the events from that time must still be published.
-   */
+  /** Records the revision at which the fan-out begins to receive events. The first election of a publisher takes seconds, and the events from that time must still be published. */
   onHubOpened(revision: Revision): void {
     if (this.#firstFollowedRevision === undefined || revision < this.#firstFollowedRevision)
       this.#firstFollowedRevision = revision;
@@ -107,7 +104,7 @@ export class EventPublisher {
     if (!this.#isStreamOpen) this.#startPublishing(hub);
   }
 
-  /** Called when the `WatchHub` has been discarded, which also closes the publisher's watch stream. */
+  /** Called when the fan-out has discarded its `WatchHub`, which held all watch streams. The publisher's stream is then closed too. */
   hubLost(): void {
     this.#isStreamOpen = false;
     if (this.#positionBeingFlushed !== undefined) this.#positionBeingFlushed = "void";

@@ -13,6 +13,7 @@ import type { PublisherElectionMessage } from "./event-publisher";
 import type { MemberId } from "../feed/node-directory";
 
 export interface PublisherCandidateOptions {
+  /** This fan-out's id. */
   readonly source: SourceId;
   /**
    * How often the fan-out renews its candidacy for publishing event subjects at the Raft leader, in
@@ -34,6 +35,7 @@ export interface PublisherCandidateDependencies {
   readonly leader: () => MemberId | undefined;
   /** Asks the nodes for the current leader. */
   readonly findLeader: () => void;
+  /** Returns the revision up to which events have been published. */
   readonly published: () => Revision;
   readonly fanout: ActorRef<PublisherElectionMessage>;
 }

@@ -2,17 +2,10 @@ import type { Clock } from "@quorate/base";
 import type { MemoryPressure } from "@quorate/memory";
 import type { WatchDelivery, WatchHub } from "@quorate/watch";
 
-/**
- * How long to pause after a full byte budget of large deliveries has been sent, while memory is low (`short`)
- * or critical (`full`). During the pause the sockets drain and free memory, and clients that don't read are
- * disconnected.
- */
+/** How long to pause after one turn's maximum of large deliveries has been sent. `short` applies while memory is low, and `full` while it is critical. During the pause the sockets drain and free memory, and clients that don't read are disconnected. */
 const MEMORY_PRESSURE_PAUSE_MS = { short: 30, full: 250 };
 
-/**
- * Paces the sending of large watch deliveries: takes only a limited number of bytes from the `WatchHub` at a
- * time, and pauses in between while memory is low.
- */
+/** Paces the sending of large deliveries (messages with events for a subscriber). In each turn it takes only a limited number of bytes from the `WatchHub`, where deliveries wait. While memory is low, it pauses between turns. */
 export class DeliveryPacer {
   #isPaused = false;
   #hasReadHistoryInPause = false;
@@ -27,6 +20,7 @@ export class DeliveryPacer {
     },
   ) {}
 
+  /** Returns the deliveries that may be sent in this turn. */
   take(hub: WatchHub): readonly WatchDelivery[] {
     const { clock, memory, scheduleTurn } = this.dependencies;
     const { takenBytes: takenBytesBefore } = hub.deliveryScheduler;

@@ -110,8 +110,9 @@ export class FanoutActor implements Actor<FanoutMessage> {
   readonly #spans: FanoutSpans;
   readonly #pacer: DeliveryPacer;
   #hub: WatchHub | undefined;
+  /** The cluster, member and term of the raft-node whose events the fan-out receives. */
   #origin: Omit<WatchOrigin, "authVersion"> = { clusterId: 0n, memberId: 0n, term: 0 };
-  /** The revision that the followed raft-node reported in its previous position message. */
+  /** The revision that the followed raft-node reported last time. */
   #lastPositionRevision = 0 as Revision;
   /**
    * True if this fan-out is elected to publish changes as NATS messages, but publishes nothing because
@@ -190,6 +191,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     return this.hasWatchers ? this.#hub?.retainFromRevision() : undefined;
   }
 
+  /** Whether any watcher wants previous key-values. */
   get wantsPrevious(): boolean {
     return this.#hub?.wantsPrevious ?? false;
   }
@@ -199,7 +201,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     return this.#eventPublisher.published;
   }
 
-  /** The trace of a watcher that waits for history, if one is traced. */
+  /** The trace context of a watcher that waits for history, if any such watcher is traced. */
   get historyTrace(): TraceContext | undefined {
     return this.#spans.oldestCatchUpTrace;
   }
@@ -344,8 +346,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
       this.#streams.onUsersChanged();
       if (this.areEventsForbidden) this.#eventPublisher.suppress(this.#hub, revision);
     }
-    // As in etcd, a cluster without users serves watches even without a quorum, so an unconfirmed revision is
-    // enough.
+    // As in etcd, a cluster without users serves watches even without a quorum. So in such a cluster the revision need not be confirmed by a linearizable read.
     if (isCurrent || !this.#permissions.hasUsers) this.#streams.onLeaderRevision(requestNumber, revision);
   }
 
@@ -376,8 +377,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
     const { read } = message;
     this.#pacer.onHistoryRead();
     if ("compactRevision" in read) return this.#hub?.historyCompacted(read.compactRevision, read);
-    // The chunk may come from a member that lags behind the node whose feed is followed. So its older auth
-    // version must not hide that the users and roles are outdated.
+    // These events may come from a member that lags behind the followed node, and so has an older auth version. Don't record that version if the users and roles are already known to be outdated, because it would hide that fact.
     if (!this.#permissions.areOutdated) this.#permissions.recordNodeVersion(read);
     if (!this.#permissions.areOutdated) this.#hub?.history(read);
   }
@@ -391,20 +391,20 @@ export class FanoutActor implements Actor<FanoutMessage> {
   /**
    * Runs `work`. If it throws, logs the error and ends the affected watch streams.
    *
-   * @param id The stream to end after an error, or `undefined` to end all streams.
+   * @param streamId The stream to end after an error, or `undefined` to end all streams.
    */
-  #runGuarded(id: StreamId | undefined, work: () => void): void {
+  #runGuarded(streamId: StreamId | undefined, work: () => void): void {
     try {
       work();
     } catch (error) {
       const { logger } = this.dependencies;
-      if (id === undefined) {
+      if (streamId === undefined) {
         logger.error("all watch streams are ended after an error", { error });
         return this.#discardHub();
       }
       logger.error("a watch stream is ended after an error", { error });
-      this.#runGuarded(undefined, () => this.#streams.close(id));
-      if (id === EVENT_PUBLISHER_STREAM_ID) this.#eventPublisher.hubLost();
+      this.#runGuarded(undefined, () => this.#streams.close(streamId));
+      if (streamId === EVENT_PUBLISHER_STREAM_ID) this.#eventPublisher.hubLost();
     }
   }
 }

@@ -40,10 +40,7 @@ import { startingAfter, WaitingRequests } from "./waiting-requests";
 export interface OpenMessage {
   readonly kind: "open";
   readonly open: WatchOpen;
-  /**
-   * The application that sent the request. It is `undefined` if the sender is a gateway, which itself tracks
-   * what its clients have seen and may read.
-   */
+  /** The application that sent the request, or `undefined` if the sender is a gateway. A gateway checks its clients' permissions itself, and tracks which revisions they have seen. */
   readonly application: Application | undefined;
   /** True if the subscriber can't reassemble a message that was split into several NATS messages. */
   readonly needsSingleMessage: boolean;
@@ -51,6 +48,7 @@ export interface OpenMessage {
   readonly trace: TraceContext | undefined;
 }
 
+/** A subscriber's message about an open stream. It acknowledges deliveries, carries watch commands, or closes the stream. */
 export interface ControlMessage {
   readonly kind: "control";
   readonly control: WatchControl;
@@ -63,10 +61,7 @@ export interface ControlMessage {
   readonly trace: TraceContext | undefined;
 }
 
-/**
- * Wakes the actor after an asynchronous quota check has opened watchers, so that the actor sends their first
- * deliveries.
- */
+/** Wakes the fan-out's actor after a quota check has finished and new watchers were opened. The actor then sends their first events. */
 export interface WatchersCountedMessage {
   readonly kind: "watchers-counted";
 }
@@ -103,14 +98,16 @@ export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
   readonly publishUnsplit: (subject: string, payload: Uint8Array) => boolean;
   readonly tell: (message: JsonWatchesMessage | WatchersCountedMessage) => void;
   readonly refuse: (reply: string, refusal: Refusal) => void;
-  /** Returns the `WatchHub`, or `undefined` while the fan-out receives events from no raft-node. */
+  /** Returns the `WatchHub`, which matches events to the watchers of all streams. It is `undefined` while the fan-out receives events from no raft-node. */
   readonly hub: () => WatchHub | undefined;
+  /** Returns the cluster id, member id, term and auth version that are sent with each delivery. */
   readonly origin: () => WatchOrigin;
   /** Runs `work`. If it throws, the given stream is ended, or all streams if `stream` is `undefined`. */
   readonly guard: (stream: StreamId | undefined, work: () => void) => void;
 }
 
 interface SubscriberStream {
+  /** The NATS subject to which the stream's events are sent. */
   readonly deliver: string;
   /**
    * The reply subject of the request that opened the stream. The subject identifies the subscriber's NATS
@@ -124,6 +121,7 @@ interface SubscriberStream {
    * permissions itself.
    */
   application: Application | undefined;
+  /** When the subscriber last sent a message. */
   lastSeenAt: number;
   /** True while the quota check for the stream's new watchers is in progress. */
   isCheckingQuota?: boolean;
@@ -136,10 +134,7 @@ interface CommandRequest {
   readonly commands: readonly WatchCommand[];
 }
 
-/**
- * A subscriber's request for the position (the revision reached) of its watch stream. `stream` is `undefined`
- * if the sender has no such stream.
- */
+/** A subscriber's request for the revision that its watch stream has reached (its position). `stream` is `undefined` if the sender has no stream with this id. */
 interface PositionRequest {
   readonly id: StreamId;
   readonly stream: SubscriberStream | undefined;
@@ -162,10 +157,7 @@ const STREAM_ID_IN_USE: Refusal = {
   text: "the id of the stream is taken: use another one",
 };
 
-/**
- * A watch stream that is opened while the fan-out is cut off from the leader is kept for at least this long.
- * That is enough for a heartbeat to tell the subscriber the stream's position.
- */
+/** While the fan-out is cut off from the leader, it ends the streams of applications. A newly opened stream is kept for at least this long, so that a heartbeat can tell the subscriber which revision the stream has reached. */
 const CUT_OFF_STREAM_LIFETIME_MS = 3000;
 
 /** The approximate memory of a request that waits for the leader, not counting its watchers. */
@@ -191,11 +183,9 @@ export class SubscriberStreams {
    * the turn, after the deliveries of their streams.
    */
   #positionRequests: PositionRequest[] = [];
-  /**
-   * While the fan-out is cut off from the leader, the opening time of each recently opened stream.
-   * `undefined` while the fan-out isn't cut off.
-   */
+  /** Set only while the fan-out is cut off from the leader. It maps each recently opened stream to the time at which it was opened. */
   #openedWhileCutOff: Map<StreamId, number> | undefined;
+  /** Whether the followed raft-node reported a leader in its latest response. */
   #knowsLeader = true;
 
   constructor(
@@ -228,9 +218,9 @@ export class SubscriberStreams {
   /** Counts the watchers of applications, by user. Gateways count their clients' watchers themselves. */
   watchersByUser(): Map<string, number> {
     const counts = new Map<string, number>();
-    for (const { application, watchers } of this.#applicationStreams()) {
+    for (const { application, watchers: watcherCount } of this.#applicationStreams()) {
       const user = this.dependencies.permissions.userOf(application);
-      if (user !== undefined) counts.set(user, (counts.get(user) ?? 0) + watchers);
+      if (user !== undefined) counts.set(user, (counts.get(user) ?? 0) + watcherCount);
     }
     return counts;
   }
@@ -266,8 +256,8 @@ export class SubscriberStreams {
     const hub = this.dependencies.hub();
     if (hub === undefined) return;
     for (const [id, { application }] of this.#streams) {
-      const position = application === undefined ? hub.position(id) : undefined;
-      if (position !== undefined) this.dependencies.guard(id, () => this.deliver(hub, position));
+      const positionDelivery = application === undefined ? hub.position(id) : undefined;
+      if (positionDelivery !== undefined) this.dependencies.guard(id, () => this.deliver(hub, positionDelivery));
       if (
         application !== undefined &&
         permissions.checkOpenWatch(application, hub.rangesOf(id)) !== undefined
@@ -394,8 +384,8 @@ export class SubscriberStreams {
     const now = clock.now();
     const currentHub = hub();
     if (currentHub !== undefined) this.#jsonWatches.tick(currentHub, now, origin());
-    const idleBefore = now - this.options.streamIdleMs;
-    for (const [id, { lastSeenAt }] of this.#streams) if (lastSeenAt < idleBefore) this.close(id);
+    const idleCutoffTime = now - this.options.streamIdleMs;
+    for (const [id, { lastSeenAt }] of this.#streams) if (lastSeenAt < idleCutoffTime) this.close(id);
   }
 
   close(id: StreamId): void {
@@ -413,7 +403,7 @@ export class SubscriberStreams {
     this.#jsonWatches.end(this.dependencies.hub(), reason);
   }
 
-  /** Called when the `WatchHub` has been discarded, which ends all watch streams. */
+  /** Called when the fan-out has discarded its `WatchHub`, which held all watchers. All watch streams end. */
   hubLost(): void {
     this.endJson("the fan-out has lost the store: ask again, from next_revision on");
     this.#requestsAwaitingLeader.clear();
@@ -436,8 +426,7 @@ export class SubscriberStreams {
     const refusal = this.#checkNewStream(id);
     if (refusal !== undefined) return refuse(reply, refusal);
     const { min, max } = STREAM_WINDOW_BYTES;
-    // Choose the stream's flow in the fair queue. Only a gateway may name the flow of its client. A stream
-    // without a named flow gets its own.
+    // Choose the flow (the share of the fair queue) that the stream belongs to. A gateway may name the flow of its client. An application's flow is derived from its identity. A stream without a flow gets one of its own.
     const flow = application === undefined ? open.share : permissions.flowOf(application, reply);
     hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts, flow ?? ["", deliver]);
     this.#streams.set(id, { deliver, reply, needsSingleMessage, application, lastSeenAt: clock.now() });
@@ -466,7 +455,7 @@ export class SubscriberStreams {
     return (
       this.#openedWhileCutOff !== undefined &&
       startRevisions.length > 0 &&
-      startRevisions.every((next) => next > revision)
+      startRevisions.every((startRevision) => startRevision > revision)
     );
   }
 
@@ -523,8 +512,8 @@ export class SubscriberStreams {
       // The subscriber resends its commands until they are confirmed. Skip such repeats, so that a watcher is
       // counted against the quota only once.
       if (this.#streams.get(id) !== stream || stream.isCheckingQuota === true) return;
-      const executedCount = this.dependencies.hub()?.commandCountOf(id) ?? 0;
-      const newRanges = createdRanges(commands.slice(Math.max(0, executedCount + 1 - firstCommandNumber)));
+      const executedCommandCount = this.dependencies.hub()?.commandCountOf(id) ?? 0;
+      const newRanges = createdRanges(commands.slice(Math.max(0, executedCommandCount + 1 - firstCommandNumber)));
       if (newRanges.length === 0) return this.#executeCommands(request, revision);
       stream.isCheckingQuota = true;
       this.#checkNewWatchers(
@@ -574,14 +563,14 @@ export class SubscriberStreams {
   }
 
   #checkMemory(flow: FlowKey, ranges: readonly KeyRange[]): Refusal | undefined {
-    const text = this.dependencies.clientMemory?.findRefusal(flow, totalWatcherBytes(ranges));
-    return text === undefined
+    const refusalText = this.dependencies.clientMemory?.findRefusal(flow, totalWatcherBytes(ranges));
+    return refusalText === undefined
       ? undefined
-      : { code: GrpcCode.RESOURCE_EXHAUSTED, text, name: "too-many-streams" };
+      : { code: GrpcCode.RESOURCE_EXHAUSTED, text: refusalText, name: "too-many-streams" };
   }
 
   /**
-   * Passes watch commands to the `WatchHub`.
+   * Passes watch commands to the `WatchHub`, which creates and cancels the watchers.
    *
    * @param revision The store's current revision. Watchers that want only new events start after this
    *   revision.

@@ -3,6 +3,7 @@ import type { WatchCommand } from "@quorate/watch";
 
 interface WaitingRequest {
   readonly requestNumber: number;
+  /** The estimated memory that the request takes. */
   readonly bytes: number;
   /** Executes the request. `revision` is the store's revision, as read after the request arrived. */
   readonly execute: (revision: Revision) => void;
@@ -62,6 +63,7 @@ export class WaitingRequests {
   }
 }
 
+/** Makes a command that creates a watcher for only new events start after `revision`. Other commands are returned unchanged. */
 export function startingAfter(command: WatchCommand, revision: Revision): WatchCommand {
   if (command.kind !== "create" || command.next !== 0) return command;
   return { ...command, seen: Math.max(command.seen, revision) as Revision };

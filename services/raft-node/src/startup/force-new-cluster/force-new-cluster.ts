@@ -20,7 +20,7 @@ import { rewriteAnchor, planNewCluster } from "./plan-new-cluster";
  * good, and this surviving member becomes the only one of a new cluster. It is done once. A later start with
  * the same options only logs a warning.
  *
- * @param self The attributes of this member.
+ * @param ownMember The attributes of this member.
  * @throws {StorageIdentityError} it is not possible or not allowed. Nothing was changed.
  */
 export async function forceNewCluster(
@@ -28,7 +28,7 @@ export async function forceNewCluster(
     NodeOptions,
     "name" | "memberId" | "cluster" | "clusterId" | "dataDir" | "isInMember" | "lineage" | "keepRevisions"
   >,
-  self: NodeMember,
+  ownMember: NodeMember,
   { logger }: { readonly logger: Logger },
 ): Promise<void> {
   const { name, memberId, cluster, clusterId, dataDir } = options;
@@ -49,10 +49,10 @@ export async function forceNewCluster(
     {
       clusterId,
       clusterName: cluster,
-      member: self,
+      member: ownMember,
       keepRevisions: options.keepRevisions,
       updatesPeerUrls:
-        options.isInMember === true && forceReplacesPeerUrls(self, membership.members, isClusterRenamed),
+        options.isInMember === true && forceReplacesPeerUrls(ownMember, membership.members, isClusterRenamed),
       tokenKey: auth.isEnabled ? generateTokenKey() : undefined,
     },
   );
@@ -107,7 +107,7 @@ export async function forceNewCluster(
   }
 }
 
-/** Writes the new cluster id to the anchor file, which records the log's identity and end. Idempotent. */
+/** Writes the new cluster id to the anchor file, which records the log's identity and its last entry. Repeating the call is harmless. */
 export function reanchor(
   dataDir: string,
   log: LogStorage,

@@ -16,20 +16,19 @@ export interface NewClusterRequest {
   readonly updatesPeerUrls?: boolean | undefined;
   /** A new signing key for auth tokens, because the old members still have the current key. */
   readonly tokenKey?: string | undefined;
-  /**
-   * If true, the revision continues without a jump. By default the revision jumps ahead, even for a sole
-   * voter, because its data directory may be an old copy.
-   */
+  /** If true, the new cluster continues with the next revision. By default the revision jumps far ahead, so that no revision number that clients have seen is reused. That applies even to a sole voter, because its data directory may be an old copy. */
   readonly keepRevisions?: boolean | undefined;
 }
 
 /** The log and the applied position of the surviving member, read while that member is stopped. */
 export interface SurvivorState {
+  /** The contents of the log when it was opened. */
   readonly start: Omit<LogStart, "incarnation">;
   readonly position: AppliedPosition;
 }
 
 export type NewClusterPlan =
+  /** The new cluster must still be created, by storing `identity` and appending `write` to the log. */
   | {
       readonly kind: "due";
       readonly identity: LogIdentity;
@@ -40,7 +39,7 @@ export type NewClusterPlan =
        */
       readonly keptEntries: number;
     }
-  /** An earlier start has already created the new cluster, and `--force-new-cluster` is still set. */
+  /** An earlier start has already created the new cluster, and `--force-new-cluster` is still set. `from` is the id of the former cluster. */
   | { readonly kind: "done"; readonly from: bigint }
   | { readonly kind: "refused"; readonly why: string };
 
@@ -120,8 +119,7 @@ export function planNewCluster(
 }
 
 /**
- * Plans the log write for an in-place recovery, by the same rules as {@link planNewCluster}. The signing key
- * for auth tokens is replaced, because the lost members have it too.
+ * Plans the log write for a recovery that keeps the member's data directory ("in place"). The rules are those of {@link planNewCluster}. The signing key for auth tokens is replaced, because the lost members have it too.
  *
  * @returns `undefined` if the log belongs to the new cluster already.
  */
@@ -134,11 +132,12 @@ export function planInPlaceRecovery(
   const { memberId: id, memberName: name, clusterId: formerClusterId } = start.identity;
   if (formerClusterId === clusterId) return undefined;
   const identity = { ...start.identity, clusterId, refoundedFrom: formerClusterId };
+  /** Only the source, the member whose data the operator chose, appends the recovery entry. It replicates that entry to the others. */
   if (!isSource)
     return { identity, write: { truncateFrom: undefined, entries: [], hardState: start.hardState } };
   const member = { id, name, peerUrls, clientUrls: [] };
-  const revision = ancestors[0]!.nextRevision!;
-  const change: MembershipChange = { kind: "recover", clusterId, member, revision, sites };
+  const nextRevision = ancestors[0]!.nextRevision!;
+  const change: MembershipChange = { kind: "recover", clusterId, member, revision: nextRevision, sites };
   const { at: lastEntryId, chain } = lastLogPosition(start);
   const term = (start.hardState.term + 1) as Term;
   const recoveryEntry = createNextEntry(

@@ -38,7 +38,7 @@ export async function checkInitialBackup(
 }
 
 /**
- * Checks that the restore plan leads to the newest state in `repository`.
+ * Checks that the restore plan leads to the newest state in `repository`. Returns "allowed", or the reason for a refusal.
  *
  * @param repository The backups under the name of the new cluster.
  */
@@ -49,11 +49,11 @@ export async function checkInitialPlan(
   clock?: Clock,
 ): Promise<QueryResponses["initialBackup"]> {
   let lastBackup: ListedBackups["last"];
-  const selectNewest = ({ manifests, problems, unfinished }: ListedTarget): RestoreRequest => {
+  const selectNewestBackup = ({ manifests, problems, unfinished }: ListedTarget): RestoreRequest => {
     lastBackup = findLastBackup([...[...manifests, ...problems].map(({ id }) => id), ...unfinished]);
     return { target: "newest" };
   };
-  const newestRestore = await planFromTarget(repository, selectNewest, [], clock).catch((error: unknown) => {
+  const newestRestore = await planFromTarget(repository, selectNewestBackup, [], clock).catch((error: unknown) => {
     if (error instanceof NoSuchBackupError) return error;
     throw error;
   });

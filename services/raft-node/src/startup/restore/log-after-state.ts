@@ -7,6 +7,7 @@ import type { Configuration, LogIndex, Term, MemberId } from "@quorate/raft";
 import { SlottedAnchor, type LogIdentity } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 
+/** Describes an empty log that continues where an existing state ends. */
 export interface LogAfterState {
   readonly identity: LogIdentity;
   readonly configuration: Configuration;
@@ -86,8 +87,7 @@ export async function continueCluster(directory: string, continuedCluster: Conti
   const memberId = continuedCluster.memberId as MemberId;
   const identity = { clusterId, clusterName: cluster, memberId, memberName, directoryId };
   await createLogAfterState(directory, { identity, configuration, at: lastAppliedEntry, seed });
-  // etcd gives a restored cluster its former id again, so the lineage needs a nonce (`mark`) to tell the two
-  // clusters apart.
+  // etcd's tools give a restored cluster the same id as before. So the lineage gets a nonce (`mark`), which tells the restored cluster from the original.
   const lineage = { clusterId, mark: deriveLineageMark(directories), ancestors: [] };
   writeRecord(directory, { ...ACTIVE_RECORD, directoryId, agreement: { clusterId, directories }, lineage });
   syncDirectory(directory);

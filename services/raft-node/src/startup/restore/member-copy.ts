@@ -30,14 +30,13 @@ import { hashRecentChanges } from "./recent-changes";
 /** The contents of a stopped member: its state, with every entry of its log applied. */
 export interface CopyContents {
   readonly identity: LogIdentity;
+  /** The term and index of the last entry in the copy's state. */
   readonly last: EntryId;
   /** The last entry that the member knew to be committed, and its revision. */
   readonly committed: AppliedPosition;
-  /**
-   * A lower bound for the revisions that the entries from `fromIndex` on have created. `undefined` if the log
-   * doesn't reach back that far.
-   */
+  /** A lower bound for the revisions that were created by the entries from the query's `fromIndex` on. `undefined` if the log doesn't reach back that far. */
   readonly fromRevision: number | undefined;
+  /** The applied position after the whole log has been applied. */
   readonly position: AppliedPosition;
   readonly membership: Membership;
   /** True if the member is a learner both at `committed` and at the end of its log. */
@@ -49,6 +48,7 @@ export interface CopyContents {
    * the query has a `fork`.
    */
   readonly sinceFork?: WritesSinceFork;
+  /** Computes a hash for each of the newest revisions. */
   recentChanges(): RecentChanges;
   /** Yields the state's rows in chunks, in the format of a full backup. */
   chunks(): AsyncIterable<Uint8Array>;
@@ -56,17 +56,18 @@ export interface CopyContents {
 
 export interface MemberCopy extends CopyContents, AsyncDisposable {}
 
+/** Optional questions about a stopped member's log. */
 interface CopyQuery {
+  /** Asks for the first revision that the entries from this log index on may have created. */
   readonly fromIndex?: number | undefined;
+  /** Asks for the writes after this entry, at which another cluster branched off (the fork point). */
   readonly fork?: LogEnd | undefined;
 }
 
 interface WritesSinceFork {
+  /** True if the log certainly doesn't contain the entry at the fork point. */
   readonly lacksFork: boolean;
-  /**
-   * Set if clients have written after the fork point, or if the log is too short to rule that out. Writes
-   * that create no revision are reported separately, because the timeline records no time for them.
-   */
+  /** Set if clients have written after the fork point, or if the log is too short to rule that out. "without-revision" means that some write created no revision, such as a lease grant. That case is reported separately, because write times are recorded only for revisions. */
   readonly writes: "with-revisions" | "without-revision" | undefined;
   /** The last log entry after the fork point that may contain a client's write. */
   readonly lastWrite: LogEnd | undefined;
@@ -87,24 +88,24 @@ const IMMUTABLE_FILE_PATTERN = /\.(?:sst|blob)$/;
  * Reads the data of a stopped member through a temporary copy, without changing the original. Entries that
  * the member didn't know to be committed are applied too, as for `--force-new-cluster`.
  *
- * @param scratch A directory on the same disk. It is emptied now, and removed at the end.
+ * @param scratchDirectory A directory on the same disk. It is emptied now, and removed at the end.
  * @throws The data are corrupt, or of a newer build.
  */
 export async function openMemberCopy(
   nodeDir: string,
-  scratch: string,
+  scratchDirectory: string,
   query: CopyQuery = {},
 ): Promise<MemberCopy> {
-  const fence = readFence(nodeDir);
-  if (fence !== undefined) throw new StorageIdentityError(`its ${fence.part} is corrupt: ${fence.why}`);
+  const corruptionMarker = readFence(nodeDir);
+  if (corruptionMarker !== undefined) throw new StorageIdentityError(`its ${corruptionMarker.part} is corrupt: ${corruptionMarker.why}`);
   await using stack = new AsyncDisposableStack();
-  const removeScratchDirectory = (): Promise<void> => rm(scratch, { recursive: true, force: true });
+  const removeScratchDirectory = (): Promise<void> => rm(scratchDirectory, { recursive: true, force: true });
   await removeScratchDirectory();
   stack.defer(removeScratchDirectory);
   for (const name of await readdir(nodeDir))
-    if (DATABASE_DIRECTORY_PATTERN.test(name)) await copyDatabase(join(nodeDir, name), join(scratch, name));
-  await using log = await RocksLogStorage.open({ directory: join(scratch, LOG_DIRECTORY) });
-  const state = await openAppliedState(scratch, log.start.compacted.index);
+    if (DATABASE_DIRECTORY_PATTERN.test(name)) await copyDatabase(join(nodeDir, name), join(scratchDirectory, name));
+  await using log = await RocksLogStorage.open({ directory: join(scratchDirectory, LOG_DIRECTORY) });
+  const state = await openAppliedState(scratchDirectory, log.start.compacted.index);
   stack.use(state.storage);
   const contents = readCopyContents(log, state, query);
   const ownedResources = stack.move();
@@ -187,15 +188,15 @@ function findWritesSinceFork(fork: LogEnd, log: LogStorage): WritesSinceFork {
     if (index === compacted.index) return compacted.term;
     return index <= lastIndex ? readEntries(index, index)[0]?.term : undefined;
   };
-  // The terms of compacted entries are gone, but terms never fall within a log.
+  // The terms of compacted entries are unknown. But terms never decrease within a log, so an entry before the compaction point can't have a higher term than the last compacted entry.
   const lacksFork =
     fork.index < compacted.index ? fork.term > compacted.term : termAt(fork.index) !== fork.term;
   let writes: WritesSinceFork["writes"];
   let lastWrite: LogEnd | undefined;
-  for (let to = lastIndex; to > compacted.index; to = (to - READ_BATCH_ENTRIES) as LogIndex)
+  for (let batchEndIndex = lastIndex; batchEndIndex > compacted.index; batchEndIndex = (batchEndIndex - READ_BATCH_ENTRIES) as LogIndex)
     for (const entry of readEntries(
-      Math.max(compacted.index, to - READ_BATCH_ENTRIES) + 1,
-      to,
+      Math.max(compacted.index, batchEndIndex - READ_BATCH_ENTRIES) + 1,
+      batchEndIndex,
     ).toReversed()) {
       if (compareLogEnds(entry, fork) <= 0) return { lacksFork, writes, lastWrite };
       for (const { kind } of decodeCommittedEntry(entry).commands.filter(isClientWrite)) {
@@ -238,8 +239,8 @@ async function* readChunks({ store }: AppliedState): AsyncGenerator<Uint8Array> 
   );
   while (chunkReader.total === undefined) {
     rowsLoaded = Promise.withResolvers();
-    const sections = chunkReader.next();
-    if (sections === undefined) await rowsLoaded.promise;
-    else yield encodeSnapshotRows(sections);
+    const rowsByColumn = chunkReader.next();
+    if (rowsByColumn === undefined) await rowsLoaded.promise;
+    else yield encodeSnapshotRows(rowsByColumn);
   }
 }

@@ -16,9 +16,11 @@ import {
 import type { RestoreMembersRequest } from "./restore-members";
 
 export interface BackupLocation {
+  /** The id of the backup. */
   readonly id: string;
-  /** The directory or URL of the store. */
+  /** The directory or URL at which the backups are stored. */
   readonly from: string;
+  /** The file with the backup's encryption key, if it is encrypted. */
   readonly keyFile: string | undefined;
 }
 
@@ -69,26 +71,25 @@ async function findBackup(id: string, store: BlobStore, key: BackupKey | undefin
   for (const cluster of await listClusterNames(store)) {
     const repository = new BackupRepository({ cluster, key }, { store });
     let manifests: readonly Manifest[] = [];
-    let isListed = false;
+    let isIdListed = false;
     try {
       const { plan } = await planFromTarget(repository, (contents) => {
         ({ manifests } = contents);
-        isListed = [...manifests, ...contents.problems].some((backup) => backup.id === id);
+        isIdListed = [...manifests, ...contents.problems].some((backup) => backup.id === id);
         return { target: { backup: id } };
       });
       const candidate = { ...plan, repository, manifests };
-      if (isListed || candidate.point.id === id) return candidate;
+      if (isIdListed || candidate.point.id === id) return candidate;
       possibleMatches.push(candidate);
     } catch (error) {
-      if (isListed || !(error instanceof NoSuchBackupError) || error instanceof HistoryChoiceError)
+      if (isIdListed || !(error instanceof NoSuchBackupError) || error instanceof HistoryChoiceError)
         throw error;
     }
     const lastBackupId = [...chainLinksById(manifests).keys()].at(-1);
     if (lastBackupId !== undefined)
       newestBackupHints.push(`The newest one of ${cluster} is ${lastBackupId}.`);
   }
-  // A segment of a continuous backup that was merged into a larger one is identified only by its time in
-  // seconds and its revision. A backup of another cluster may match these too.
+  // The requested id may name a segment that has since been merged into a larger backup. Such a segment can be found only by its time in seconds and its revision. A backup of another cluster may have the same time and revision, so accept only a single match.
   if (possibleMatches.length === 1) return possibleMatches[0]!;
   if (possibleMatches.length > 1)
     throw new NoSuchBackupError(

@@ -18,6 +18,7 @@ export interface RestoredMember {
 }
 
 export interface RestoredCluster {
+  /** The name of the new cluster. */
   readonly cluster: string;
   readonly clusterId: bigint;
   /** All members. Each is restored from the same backup. */
@@ -27,10 +28,7 @@ export interface RestoredCluster {
    * stays the same.
    */
   readonly bumpRevision: number;
-  /**
-   * If set, the first leader jumps to a revision that is derived from the clock and is above this value. The
-   * value may differ between members.
-   */
+  /** If set, the first leader raises the store's revision to a number that it derives from the clock. That number is higher than this value. Members need not agree on this value. */
   readonly jumpAbove?: number | undefined;
   /** Identifies the backup. Members of different backups must not form a cluster. */
   readonly source: string;
@@ -46,10 +44,9 @@ export interface RestoreMembersRequest extends Pick<
   "backups" | "revision" | "expected" | "access" | "progress"
 > {
   readonly cluster: RestoredCluster;
+  /** Which cluster and position the backup came from. */
   readonly origin?: Origin;
-  /**
-   * Fields for each member's record that are known in advance, such as the lineage of a recovered cluster.
-   */
+  /** Fields that are written to each member's lifecycle record, such as the lineage of a recovered cluster. */
   readonly record?: Partial<MemberRecord>;
   /** The members to create here, with their directories, which must be empty or missing. */
   readonly targets: readonly { readonly memberId: bigint; readonly directory: string }[];
@@ -69,7 +66,7 @@ export async function restoreMembers(
   refuseFormerIds(cluster);
   const [firstTarget, ...otherTargets] = targets;
   if (firstTarget === undefined) throw new RestoreTargetError("Cannot restore: no member is given");
-  const seed = computeSeed(cluster, revision);
+  const chainSeed = computeSeed(cluster, revision);
   const { clusterId, bumpRevision, jumpAbove } = cluster;
   const members = cluster.members.map(({ id, name, peerUrls }) => ({
     id: id as MemberId,
@@ -87,17 +84,16 @@ export async function restoreMembers(
     revision,
     expected,
     access,
-    bootstrap: { clusterId, members, seed, bumpRevision, jumpAbove },
+    bootstrap: { clusterId, members, seed: chainSeed, bumpRevision, jumpAbove },
     ...(progress && { progress }),
   });
   for (const { directory } of otherTargets) await copyState(firstTarget.directory, directory);
   for (const { directory, memberId } of targets) {
-    await createLog(directory, cluster, memberId as MemberId, { index: restoreResult.position.index, seed });
-    // The cluster id may be derived from a token that an earlier restore also used, so the lineage gets a
-    // nonce (`mark`) as well.
+    await createLog(directory, cluster, memberId as MemberId, { index: restoreResult.position.index, seed: chainSeed });
+    // The cluster id may be derived from a cluster token that an earlier restore also used. So the lineage gets a nonce (`mark`), which tells the two clusters apart.
     const lineage = {
       clusterId,
-      mark: seed || 1,
+      mark: chainSeed || 1,
       ancestors: [],
       restoredIndex: restoreResult.position.index,
       origin: origin && { ...origin, ...(jumpAbove !== undefined && { hasJumped: true }) },
@@ -150,7 +146,7 @@ async function createLog(
   });
 }
 
-/** A hash of everything that all members of the new cluster must have in common. */
+/** Computes the first value of the log's hash chain. It is a hash of everything that all members of the new cluster must have in common. */
 function computeSeed(
   { clusterId, members, source, bumpRevision, jumpAbove }: RestoredCluster,
   revision: number,
@@ -160,10 +156,7 @@ function computeSeed(
   return crc32(utf8(JSON.stringify([hexId(clusterId), ids, source, revision, revisionBump])));
 }
 
-/**
- * Refuses a cluster id that a former cluster had. For a backup, or for a cluster without a nonce, the id is
- * the only thing that distinguishes it from other clusters.
- */
+/** Throws if a former cluster had the new cluster's id. A backup is told from those of other clusters only by that id. The same is true of a cluster whose lineage has no nonce. */
 function refuseFormerIds({ clusterId, formerIds }: RestoredCluster): void {
   if (!formerIds.includes(clusterId)) return;
   throw new RestoreTargetError(
