@@ -149,8 +149,7 @@ async function startWithAuditLog(
   audit: GatewayAudit | undefined,
 ): Promise<RunningGateway> {
   const { logger, tracer } = environment;
-  // Check the listen addresses first, so that an address in use fails at once, and not after the wait for a
-  // broker.
+  // The background task that keeps asking the members which cluster they belong to. Disposing it stops the task.
   await ensureAddressesFree([
     ...options.listenClientUrls,
     ...(options.listenClientHttpUrls ?? []),

@@ -151,7 +151,7 @@ const COMMANDS_PER_REQUEST_MAX = BATCH_ENTRIES_FACTOR * LIST_ENTRIES_MAX;
 const DECODED_COMMAND_BYTES = 48;
 /** The maximum number of deliveries (messages to a subscriber) that one watch stream may have unacknowledged. */
 const DELIVERIES_MAX = 256;
-/** The size limit for one item of a delivery. An item holds the events for one watcher. */
+/** A soft size limit for the past events that one watcher gets in one delivery. The revision that reaches the limit is still sent in full. */
 const ITEM_BYTES_MAX = 256 * 1024;
 /**
  * The maximum number of in-memory events that are replayed to watchers in one step. A step takes a few

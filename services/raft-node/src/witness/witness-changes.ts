@@ -234,7 +234,7 @@ export class WitnessChanges {
     this.#hasUntestedVoters = contenders.length < membership().configuration.incoming.length;
   }
 
-  /** Returns a function-based stand-in for a voter. Calling its `contend` asks that voter to try to claim an object in the witness store. */
+  /** Returns a voter's participant in the test of the witness store. Its `contend` method asks that voter to try to claim a test object. */
   #createContender(voter: MemberId, address: string): Contender {
     const { messages, membership } = this.dependencies;
     const name = memberNameOrId(membership(), voter);
