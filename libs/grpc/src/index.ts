@@ -18,7 +18,7 @@ export {
   type MessageLimits,
   type StreamListener,
 } from "./client-connection";
-export { KEEPALIVE, keepAlive, type KeepaliveOptions } from "./keepalive";
+export { DEFAULT_KEEPALIVE, keepAlive, type KeepaliveOptions } from "./keepalive";
 export { MessageWriter } from "./message-writer";
 export {
   tooLargeText,

@@ -2,7 +2,7 @@ import { Duplex } from "node:stream";
 import { ChunkPool, VirtualTime } from "@quorate/base";
 import { Http2Connection } from "./http2/connection";
 import { HTTP2_PREFACE, http2Frame, requestHeaders } from "../testing/http2-frames";
-import { KEEPALIVE, keepAlive, type KeepaliveOptions } from "./keepalive";
+import { DEFAULT_KEEPALIVE, keepAlive, type KeepaliveOptions } from "./keepalive";
 
 const PING = 6;
 const SECOND = 1000;
@@ -25,7 +25,7 @@ class Client {
     const dependencies = { socket: this.#socket, clock: this.time, chunks: new ChunkPool() };
     this.#connection = new Http2Connection(limits, dependencies);
     this.#connection.on("stream", () => undefined);
-    keepAlive(this.#connection, { ...KEEPALIVE, ...options }, this.time, isEncrypted);
+    keepAlive(this.#connection, { ...DEFAULT_KEEPALIVE, ...options }, this.time, isEncrypted);
     for (const frame of HTTP2_PREFACE) this.send(frame);
   }
 

@@ -15,7 +15,7 @@ export interface KeepaliveOptions {
 const HOUR_MS = 60 * 60 * 1000;
 
 /** etcd's defaults. */
-export const KEEPALIVE: KeepaliveOptions = {
+export const DEFAULT_KEEPALIVE: KeepaliveOptions = {
   minTimeMs: 5000,
   intervalMs: 2 * HOUR_MS,
   timeoutMs: 20_000,
@@ -35,7 +35,7 @@ export function keepAlive(
 ): void {
   const { intervalMs, timeoutMs } = options;
   const isKeepaliveConfigured = intervalMs > 0 && timeoutMs > 0;
-  pingWhenIdle(connection, clock, isKeepaliveConfigured ? options : KEEPALIVE);
+  pingWhenIdle(connection, clock, isKeepaliveConfigured ? options : DEFAULT_KEEPALIVE);
   if (!isEncrypted) limitPings(connection, clock, options.minTimeMs || GRPC_GO_PING_INTERVAL_MS_MIN);
 }
 

@@ -4,7 +4,7 @@ import {
   revisionRangeText,
   otherClusterText,
   recoveryCommand,
-  remedyFor,
+  remedyForOtherCluster,
   remedyText,
   type KeptWrites,
   type Remedy,
@@ -328,7 +328,7 @@ export function otherClusterProblem({ name, state: memberState }: MemberOverview
     subject: "two clusters",
     state,
     text: otherClusterText(detectedCluster),
-    ...remedyFields(remedyFor(detectedCluster, { name, dataDir })),
+    ...remedyFields(remedyForOtherCluster(detectedCluster, { name, dataDir })),
   };
 }
 

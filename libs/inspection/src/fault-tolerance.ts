@@ -7,7 +7,7 @@ import type { ServiceCounts } from "./processes";
 import { assessQuorum } from "./quorum-status";
 
 /** The `subject` of the findings about fault tolerance. */
-export const FAULT_TOLERANCE = "fault tolerance";
+export const FAULT_TOLERANCE_SUBJECT = "fault tolerance";
 
 export interface FaultTolerance {
   /** How many more process failures the cluster survives, no matter which processes fail. */
@@ -72,7 +72,7 @@ export function singleServiceProblem({ members, serviceCounts }: BasicOverview):
     ? " Give each service all brokers in --nats-url. It picks any one."
     : "";
   return {
-    subject: FAULT_TOLERANCE,
+    subject: FAULT_TOLERANCE_SUBJECT,
     state: "warning",
     text: assessFaultTolerance({ members, serviceCounts }).text,
     remedy: runAdvice + brokerAdvice,

@@ -1,4 +1,4 @@
-import { capForks, compareLogEnds } from "./compare-copies";
+import { clampAncestorForks, compareLogEnds } from "./compare-copies";
 import {
   ANCESTORS_MAX,
   ANY_MARK,
@@ -27,7 +27,7 @@ export function ancestorsAfterRecovery(
   otherClusters: readonly Lineage[],
   replacedAt: number,
 ): Ancestor[] {
-  const inheritedAncestors = capForks(source, fork);
+  const inheritedAncestors = clampAncestorForks(source, fork);
   const toAncestor = ({ clusterId, mark }: Lineage): Ancestor =>
     inheritedAncestors.find((ancestor) => makesRedundant(ancestor, { clusterId, mark })) ?? {
       clusterId,

@@ -60,13 +60,13 @@ export function compareWithCluster(copy: Copy, lineage: Lineage): Relation {
  */
 export function ancestorOfCopy({ lineage, last, committed }: Copy, other: Lineage): Ancestor | undefined {
   return findAncestor(
-    { ancestors: capForks(lineage, { ...last, revision: committed?.revision ?? 0 }) },
+    { ancestors: clampAncestorForks(lineage, { ...last, revision: committed?.revision ?? 0 }) },
     other,
   );
 }
 
 /** Returns the ancestors (replaced clusters), with each `fork` clamped to `end`, the end of a member's log. A fork is the log entry at which a recovery branched off. Clamping is needed because a member can switch to the recovered cluster before it has received the log up to the fork. */
-export function capForks({ ancestors }: Lineage, end: Fork): readonly Ancestor[] {
+export function clampAncestorForks({ ancestors }: Lineage, end: Fork): readonly Ancestor[] {
   // Raft terms keep rising through recoveries that continue the log, but are reset by a restore. So only the
   // forks (branch points) since the last restore can be compared with `end`.
   const isForkInCurrentLog = (index: number): boolean => ancestors.slice(0, index + 1).every(continuesLog);

@@ -3,14 +3,14 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Identity } from "@quorate/lifecycle";
 import { hasActiveLog } from "./record/record-file";
-import { readMember } from "./record/member-file";
+import { readMemberIdentity } from "./record/member-file";
 import { configuredDataDir, type DirectoryOptions } from "./member-directory";
 
 /**
  * Returns whether the directory has the data of a Quorate or etcd member that has run before. The flags for a
  * first start are then ignored.
  */
-export function hasData(options: DirectoryOptions): boolean {
+export function hasMemberData(options: DirectoryOptions): boolean {
   const dataDir = configuredDataDir(options);
   if (existsSync(join(dataDir, "member", "snap"))) return true;
   try {
@@ -33,6 +33,6 @@ export function storedCluster(options: DirectoryOptions): string | undefined {
 function readStoredIdentity(options: DirectoryOptions): Identity | undefined {
   const dataDir = configuredDataDir(options);
   // A member that has taken over an etcd data directory keeps its own files in the subdirectory `quorate`.
-  const identities = [dataDir, join(dataDir, "quorate")].map(readMember);
+  const identities = [dataDir, join(dataDir, "quorate")].map(readMemberIdentity);
   return identities.find((identity) => identity?.hasRun === true);
 }

@@ -1,4 +1,4 @@
-export { hasData, storedCluster } from "./data-directory";
+export { hasMemberData, storedCluster } from "./data-directory";
 export { StoredMemberError } from "./errors";
 export { randomClusterId, reusesClusterName } from "./ids/cluster-id";
 export {
@@ -59,7 +59,7 @@ export {
 } from "./node/target-directory";
 export { FORMAT_1_RETIREMENT_SCHEMA, retirementOf } from "./migrations/flat-record";
 export { BOOTSTRAP_FILE } from "./migrations/old-record-files";
-export { MEMBER_FILE, readMember, writeMember } from "./record/member-file";
+export { MEMBER_FILE, readMemberIdentity, writeMemberIdentity } from "./record/member-file";
 export {
   changeRecord,
   ensureDirectoryId,
@@ -68,7 +68,7 @@ export {
   readRecord,
   writeRecord,
 } from "./record/record-file";
-export { AGREEMENT, LINEAGE, RECORD_FILE, RECORD_FORMAT } from "./record-schema";
+export { BOOTSTRAP_AGREEMENT_SCHEMA, LINEAGE_SCHEMA, RECORD_FILE, RECORD_FORMAT } from "./record-schema";
 export { readRecoveryFile, RECOVERY_FORMAT } from "./record/recovery-file";
 export { isInstallingStagedData, installStagedData, STAGED_DATA_DIRECTORY } from "./node/staged-data";
 export * from "./record/recovery-intent-file";

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ACTIVE_RECORD, NO_RECORD, type Identity } from "@quorate/lifecycle";
 import { randomClusterId } from "./ids/cluster-id";
-import { writeMember } from "./record/member-file";
+import { writeMemberIdentity } from "./record/member-file";
 import { readMemberRecord, writeMemberRecord } from "./member-record";
 
 const identityIn = (clusterId: bigint): Identity => ({
@@ -36,13 +36,13 @@ describe("the record of a recovered member", () => {
 
   it("is read from the files that have outlasted a quarantine", async () => {
     const clusterId = randomClusterId(true);
-    await writeMember(directory, identityIn(clusterId));
+    await writeMemberIdentity(directory, identityIn(clusterId));
     writeFileSync(path(), '{"format":1,"formerIds":["a1"]}');
     expect(readMemberRecord(directory).lineage).toEqual({ clusterId, ancestors: [{ clusterId: 0xa1n }] });
   });
 
   it("doesn't count for data that were restored later", async () => {
-    await writeMember(directory, identityIn(0xa1n));
+    await writeMemberIdentity(directory, identityIn(0xa1n));
     writeFileSync(path(), '{"format":1,"formerIds":["a1"]}');
     const record = readMemberRecord(directory);
     expect(record.lineage).toBeUndefined();

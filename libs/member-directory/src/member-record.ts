@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { MemberRecord } from "@quorate/lifecycle";
 import { jsonWithIds } from "@quorate/storage";
 import { resolveMemberDirectory } from "./member-directory";
-import { readMember, writeMember } from "./record/member-file";
+import { readMemberIdentity, writeMemberIdentity } from "./record/member-file";
 import { readRecord, writeRecord } from "./record/record-file";
 import { withRecoveredFile, writeRecoveredFile } from "./record/recovered-file";
 
@@ -20,7 +20,7 @@ export function readMemberRecord(directory: string): MemberRecord {
   const dataDir = resolveMemberDirectory(directory);
   const record = readRecord(join(dataDir, "member"));
   const identity =
-    readMember(dataDir) ?? (record.membership.state === "active" ? record.identity : undefined);
+    readMemberIdentity(dataDir) ?? (record.membership.state === "active" ? record.identity : undefined);
   return withRecoveredFile(directory, { ...record, identity });
 }
 
@@ -35,6 +35,6 @@ export async function writeMemberRecord(directory: string, record: MemberRecord)
   // knows which cluster to join.
   writeRecoveredFile(directory, record);
   writeRecord(join(dataDir, "member"), record);
-  if (identity !== undefined && jsonWithIds(identity) !== jsonWithIds(readMember(dataDir) ?? {}))
-    await writeMember(dataDir, identity);
+  if (identity !== undefined && jsonWithIds(identity) !== jsonWithIds(readMemberIdentity(dataDir) ?? {}))
+    await writeMemberIdentity(dataDir, identity);
 }

@@ -8,20 +8,20 @@ const CLUSTER_IDENTITY_SCHEMA = z.object({ clusterId: ID, mark: OPTIONAL_NUMBER 
 /**
  * The schema of a `Fork`: the last log entry that a recovered cluster has from the cluster that it replaces.
  */
-export const FORK = z.object({ term: z.number(), index: z.number(), revision: z.number() });
+export const FORK_SCHEMA = z.object({ term: z.number(), index: z.number(), revision: z.number() });
 const OPTIONAL_BOOLEAN = z.boolean().optional();
 const REPLACED_CLUSTER_SCHEMA = CLUSTER_IDENTITY_SCHEMA.extend({
-  fork: FORK.optional(),
+  fork: FORK_SCHEMA.optional(),
   replacedAt: OPTIONAL_NUMBER,
   isFailover: OPTIONAL_BOOLEAN,
   isInPlace: OPTIONAL_BOOLEAN,
   nextRevision: OPTIONAL_NUMBER,
 });
-export const RECOVERY_ID = z.object({ clusterId: ID, orderedAt: z.number() });
+export const RECOVERY_ID_SCHEMA = z.object({ clusterId: ID, orderedAt: z.number() });
 /** The schema of a `Lineage`: a cluster's identity, with the clusters that it has replaced. */
-export const LINEAGE = CLUSTER_IDENTITY_SCHEMA.extend({
+export const LINEAGE_SCHEMA = CLUSTER_IDENTITY_SCHEMA.extend({
   ancestors: z.array(REPLACED_CLUSTER_SCHEMA),
-  outlived: z.array(RECOVERY_ID).optional(),
+  outlived: z.array(RECOVERY_ID_SCHEMA).optional(),
   restoredIndex: OPTIONAL_NUMBER,
   origin: CLUSTER_IDENTITY_SCHEMA.extend({
     index: z.int(),
@@ -31,8 +31,8 @@ export const LINEAGE = CLUSTER_IDENTITY_SCHEMA.extend({
   }).optional(),
 });
 /** The schema of a `RecoveryIntent`: the recovery that the operator has confirmed in `quorate recover`. */
-export const SUCCESSION = z.object({
-  lineage: LINEAGE,
+export const IN_PLACE_INTENT_SCHEMA = z.object({
+  lineage: LINEAGE_SCHEMA,
   isSource: z.boolean(),
   mayBeUnlisted: OPTIONAL_BOOLEAN,
   sites: z.array(z.string()).optional(),
@@ -43,12 +43,12 @@ export const SUCCESSION = z.object({
  * The schema of the initial members' agreement on a new cluster's id. The members store the agreement and
  * send it to each other.
  */
-export const AGREEMENT = z.object({
+export const BOOTSTRAP_AGREEMENT_SCHEMA = z.object({
   clusterId: ID,
   hasInitialBackup: z.boolean().optional(),
   directories: TEXTS_BY_ID.prefault({}),
 });
-export const IDENTITY = z.object({
+export const MEMBER_IDENTITY_SCHEMA = z.object({
   name: z.string(),
   memberId: ID,
   clusterId: ID,
@@ -59,15 +59,15 @@ export const IDENTITY = z.object({
   forced: z.object({ clusterId: ID, token: z.string().optional() }).optional(),
 });
 /** The schema of the state of a member whose data may no longer be used. `state` gives the reason. */
-export const RETIRED = z.object({
+export const RETIRED_SCHEMA = z.object({
   state: z.enum(["rolled-back", "diverged", "removed", "replaced"]),
   clusterId: ID,
   fromIndex: OPTIONAL_NUMBER,
   extraWrites: z.object({ fromRevision: OPTIONAL_NUMBER, toRevision: OPTIONAL_NUMBER }).optional(),
 });
 /** The schema that identifies the competing cluster in a split brain. */
-export const OTHER_SIDE = RECOVERY_ID.extend({ nextRevision: OPTIONAL_NUMBER });
-export const ADDRESSES = z.object({
+export const OTHER_SIDE_SCHEMA = RECOVERY_ID_SCHEMA.extend({ nextRevision: OPTIONAL_NUMBER });
+export const ADDRESSES_SCHEMA = z.object({
   own: URL_LIST_SCHEMA.optional(),
   rejoin: URL_LIST_SCHEMA.optional(),
   formerPeers: URL_LIST_SCHEMA.optional(),
@@ -83,32 +83,32 @@ const NONE_STATE_SCHEMA = z.object({ state: z.literal("none") });
  * The schema of a stored `MemberRecord`. The field names are part of the file format, so renaming a field
  * needs a migration.
  */
-export const RECORD = z.object({
+export const MEMBER_RECORD_SCHEMA = z.object({
   membership: z.discriminatedUnion("state", [
     z.object({ state: z.literal("blank") }),
     z.object({ state: z.enum(["joining", "admitted"]), memberId: ID }),
     z.object({ state: z.literal("active"), admittedId: ID.optional() }),
   ]),
-  retirement: z.discriminatedUnion("state", [NONE_STATE_SCHEMA, RETIRED]),
+  retirement: z.discriminatedUnion("state", [NONE_STATE_SCHEMA, RETIRED_SCHEMA]),
   recovery: z.discriminatedUnion("state", [
     z.object({ state: z.enum(["none", "following"]) }),
-    z.object({ state: z.literal("applying"), order: SUCCESSION, next: z.enum(["none", "following"]) }),
+    z.object({ state: z.literal("applying"), order: IN_PLACE_INTENT_SCHEMA, next: z.enum(["none", "following"]) }),
   ]),
   cancellation: z.discriminatedUnion("state", [
     z.object({ state: z.enum(["none", "ruled-out"]) }),
     z.object({ state: z.literal("checking"), predecessorUrls: URL_LIST_SCHEMA }),
-    z.object({ state: z.literal("cancelled"), recovery: RECOVERY_ID }),
+    z.object({ state: z.literal("cancelled"), recovery: RECOVERY_ID_SCHEMA }),
   ]),
   splitBrain: z.discriminatedUnion("state", [
     NONE_STATE_SCHEMA,
-    z.object({ state: z.enum(["serving", "fenced"]), clusterId: ID, otherSide: OTHER_SIDE }),
+    z.object({ state: z.enum(["serving", "fenced"]), clusterId: ID, otherSide: OTHER_SIDE_SCHEMA }),
   ]),
   directoryId: z.string().optional(),
-  identity: IDENTITY.optional(),
-  lineage: LINEAGE.optional(),
-  agreement: AGREEMENT.optional(),
-  addresses: ADDRESSES,
-  notedSuccessor: LINEAGE.optional(),
+  identity: MEMBER_IDENTITY_SCHEMA.optional(),
+  lineage: LINEAGE_SCHEMA.optional(),
+  agreement: BOOTSTRAP_AGREEMENT_SCHEMA.optional(),
+  addresses: ADDRESSES_SCHEMA,
+  notedSuccessor: LINEAGE_SCHEMA.optional(),
   proposedFailovers: z.array(ID).optional(),
   etcdRestore: z.object({
     revivedClusterId: ID.optional(),

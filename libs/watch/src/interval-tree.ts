@@ -1,4 +1,4 @@
-import { addValue, has, removeValue, visitAll, type OneOrMore } from "./one-or-more";
+import { addValue, hasValue, removeValue, visitAll, type OneOrMore } from "./one-or-more";
 
 /**
  * The keys from `from` (inclusive) to `to` (exclusive). Both bounds are binary strings (one character per
@@ -29,7 +29,7 @@ export class IntervalTree<T> {
 
   delete(interval: Interval, value: T): void {
     const node = findNode(this.#root, interval);
-    if (node === undefined || !has(node.values, value)) return;
+    if (node === undefined || !hasValue(node.values, value)) return;
     this.#size -= 1;
     if (removeValue(node.values, value) === undefined) this.#root = removeNode(this.#root, interval);
   }
@@ -46,7 +46,7 @@ export class IntervalTree<T> {
     }
     const order = compareIntervals(interval, node.interval);
     if (order === 0) {
-      if (has(node.values, value)) return node;
+      if (hasValue(node.values, value)) return node;
       this.#size += 1;
       node.values = addValue(node.values, value);
       return node;

@@ -4,7 +4,7 @@
  */
 export type OneOrMore<T> = T | Set<T>;
 
-export function has<T>(values: OneOrMore<T> | undefined, value: T): boolean {
+export function hasValue<T>(values: OneOrMore<T> | undefined, value: T): boolean {
   return values instanceof Set ? values.has(value) : values === value;
 }
 

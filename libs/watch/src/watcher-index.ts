@@ -1,5 +1,5 @@
 import { IntervalTree } from "./interval-tree";
-import { addValue, has, removeValue, visitAll, type OneOrMore } from "./one-or-more";
+import { addValue, hasValue, removeValue, visitAll, type OneOrMore } from "./one-or-more";
 import type { PackedRange } from "./packed-range";
 
 /** Finds the watchers of a key. Watchers of a single key are in a map, watchers of ranges in a tree. */
@@ -15,7 +15,7 @@ export class WatcherIndex<T> {
   add(range: PackedRange, value: T): void {
     if (range.end !== undefined) return this.#watchersByRange.add(range, value);
     const values = this.#watchersBySingleKey.get(range.from);
-    if (has(values, value)) return;
+    if (hasValue(values, value)) return;
     this.#watchersBySingleKey.set(range.from, addValue(values, value));
     this.#singleKeyWatcherCount += 1;
   }
@@ -23,7 +23,7 @@ export class WatcherIndex<T> {
   delete(range: PackedRange, value: T): void {
     if (range.end !== undefined) return this.#watchersByRange.delete(range, value);
     const values = this.#watchersBySingleKey.get(range.from);
-    if (!has(values, value)) return;
+    if (!hasValue(values, value)) return;
     this.#singleKeyWatcherCount -= 1;
     if (removeValue(values!, value) === undefined) this.#watchersBySingleKey.delete(range.from);
   }

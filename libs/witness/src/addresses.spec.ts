@@ -1,10 +1,10 @@
-import { addressProblem, objectAddress, splitObjectAddress } from "./addresses";
+import { whyAddressIsInvalid, objectAddress, splitObjectAddress } from "./addresses";
 
 describe("the address of a witness", () => {
   it.each(["file:///mnt/share", "s3://bucket", "s3://bucket/a/b?endpoint=http://minio:9000&region=eu"])(
     "may be %s, and is found again in that of an object",
     (store) => {
-      expect(addressProblem(store)).toBeUndefined();
+      expect(whyAddressIsInvalid(store)).toBeUndefined();
       expect(splitObjectAddress(objectAddress(store, "name"))).toEqual({ store, name: "name" });
     },
   );
@@ -23,6 +23,6 @@ describe("the address of a witness", () => {
     ...["s3://key:secret@bucket", "s3://bucket?endpoint=http://key:secret@host", "s3://bucket?secret=1"],
     `file:///${"a".repeat(600)}`,
   ])("may not be %j", (address) => {
-    expect(addressProblem(address)).toMatch(/a witness/);
+    expect(whyAddressIsInvalid(address)).toMatch(/a witness/);
   });
 });

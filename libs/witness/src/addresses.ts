@@ -8,7 +8,7 @@ const ADDRESS_CHARACTERS_MAX = 512;
  * Returns why `address` is not a valid address of a witness store, or `undefined` if it is valid. Doesn't
  * contact the store.
  */
-export function addressProblem(address: string): string | undefined {
+export function whyAddressIsInvalid(address: string): string | undefined {
   const url = URL.parse(address);
   const isDirectory = address.startsWith("file:///") && url?.search === "";
   const isBucket = address.startsWith("s3://") && url !== null && url.host !== "";

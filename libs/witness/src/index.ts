@@ -1,4 +1,4 @@
-export { addressProblem, objectAddress, splitObjectAddress } from "./addresses";
+export { whyAddressIsInvalid, objectAddress, splitObjectAddress } from "./addresses";
 export {
   forbiddingEntry,
   NOTE_FORMAT,

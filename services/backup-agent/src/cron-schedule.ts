@@ -10,7 +10,7 @@ export interface RunSchedule {
 }
 
 /** The pattern for a run that never happens. */
-export const NEVER = "off";
+export const SCHEDULE_OFF = "off";
 
 const EVERY_PATTERN = /^@every\s+(?<duration>(?:\d+(?:\.\d+)?[dhms])+)$/i;
 const UNIT_MS: Readonly<Record<string, number>> = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 };
@@ -24,7 +24,7 @@ const INTERVAL_MS_MIN = 1000;
  * @throws {TypeError} The pattern or the time zone is invalid; see {@link cronFault}.
  */
 export function cronSchedule(pattern: string, timeZone: string): RunSchedule {
-  if (pattern === NEVER) return { after: () => undefined };
+  if (pattern === SCHEDULE_OFF) return { after: () => undefined };
   if (/^@every\b/i.test(pattern)) return intervalSchedule(pattern);
   const cron = new Cron(pattern, { paused: true, timezone: timeZone, sloppyRanges: true });
   return { after: (time) => cron.nextRun(new Date(time))?.getTime() };
@@ -38,8 +38,8 @@ export function cronSchedule(pattern: string, timeZone: string): RunSchedule {
 export function cronFault(pattern: string, timeZone: string, now = Date.now()): string | undefined {
   try {
     const nextRunAt = cronSchedule(pattern, timeZone).after(now);
-    return nextRunAt === undefined && pattern !== NEVER
-      ? `this date never comes. For no such runs, write "${NEVER}"`
+    return nextRunAt === undefined && pattern !== SCHEDULE_OFF
+      ? `this date never comes. For no such runs, write "${SCHEDULE_OFF}"`
       : undefined;
   } catch (error) {
     return error instanceof Error ? error.message.replace(/^CronPattern: /, "") : String(error);

@@ -11,7 +11,7 @@ import {
   SERVICE_OPTIONS,
   text,
 } from "@quorate/options";
-import { cronFault, NEVER } from "./cron-schedule";
+import { cronFault, SCHEDULE_OFF } from "./cron-schedule";
 
 const RETAINED_BACKUPS_MAX = 100_000;
 export const RETENTION_DEFAULT: RetentionPolicy = {
@@ -21,7 +21,7 @@ export const RETENTION_DEFAULT: RetentionPolicy = {
   weekly: 8,
   monthly: 12,
 };
-const cronPatternSchema = () => matching(/[^\n]{1,200}/, `a cron pattern such as "*/5 * * * *", or ${NEVER}`);
+const cronPatternSchema = () => matching(/[^\n]{1,200}/, `a cron pattern such as "*/5 * * * *", or ${SCHEDULE_OFF}`);
 const retentionCountSchema = () => integer(0, RETAINED_BACKUPS_MAX);
 const retentionOption = (period: string, count: number) => ({
   schema: retentionCountSchema(),

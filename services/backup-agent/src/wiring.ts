@@ -39,7 +39,7 @@ import {
   type EncryptionChoice,
 } from "./actors/encryption-rule";
 import { BackupAgent } from "./agent";
-import { cronSchedule, NEVER } from "./cron-schedule";
+import { cronSchedule, SCHEDULE_OFF } from "./cron-schedule";
 import { waitForBroker } from "./first-connection";
 import type { AgentProcessOptions } from "./options";
 import { followKeyFile } from "./renewed-key";
@@ -162,7 +162,7 @@ async function startForCluster(
       isContinuous: options.continuous,
       schedules: {
         full: cronSchedule(options.fullSchedule, timeZone),
-        incremental: cronSchedule(options.continuous ? NEVER : options.incrementalSchedule, timeZone),
+        incremental: cronSchedule(options.continuous ? SCHEDULE_OFF : options.incrementalSchedule, timeZone),
         verify: cronSchedule(options.verifySchedule, timeZone),
       },
       retention: {

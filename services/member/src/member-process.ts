@@ -17,7 +17,7 @@ import { startFanout } from "@quorate/watch-fanout";
 import { respondingMember, isWatchStream } from "@quorate/wire";
 import { createMemberDirectLink } from "@quorate/service";
 import { peerUrlsWithoutCertificates, peerWeaknesses } from "@quorate/broker";
-import { configuredDataDir, writeMember } from "@quorate/member-directory";
+import { configuredDataDir, writeMemberIdentity } from "@quorate/member-directory";
 import { redirectClientsOnQuorumLoss } from "./broker/quorum-loss";
 import { PeerTracker } from "./broker/peer-tracker";
 import { Redialler } from "./broker/redialler";
@@ -160,7 +160,7 @@ export class MemberProcess {
     await using cleanupStack = new AsyncDisposableStack();
     const { memberId } = identity;
     const { dataDir } = this.#settings;
-    const storeIdentity = (changedIdentity: Identity): Promise<void> => writeMember(dataDir, changedIdentity);
+    const storeIdentity = (changedIdentity: Identity): Promise<void> => writeMemberIdentity(dataDir, changedIdentity);
     const runningIdentity = { ...identity, hasRun: true };
     const { peerUrls } = this.#host.flags();
     cleanupStack.use(

@@ -12,10 +12,10 @@ import { renderLogLine } from "./dev/log-line";
 import { renderHistory } from "./client/history-command";
 import { renderDone, renderRange } from "./output/kv-output";
 import { renderTimeToLive } from "./output/lease-output";
-import { renderAddition, renderMembers, renderStatus } from "./admin/members/member-output";
+import { renderMemberAddition, renderMembers, renderStatus } from "./admin/members/member-output";
 import type { OutputFormat } from "./output/output-format";
 import { resultEscaper } from "./output/simple-text";
-import { renderDifferences, renderPlan } from "./admin/undelete/undo-output";
+import { renderDifferences, renderUndoPlan } from "./admin/undelete/undo-output";
 import { renderEvent } from "./client/watch-command";
 import { renderNames, renderRole, renderUser } from "./admin/users/auth-output";
 
@@ -56,7 +56,7 @@ const OUTPUTS: Readonly<Record<string, (format: OutputFormat) => Uint8Array | st
     const views = [undefined, "plan"].map((name) => ({ format, name }));
     const plan = { pastRevision: 3, steps, hazards: [] };
     return Buffer.concat(
-      views.flatMap((view) => [...renderPlan(plan, view), ...renderDifferences(steps, view)]),
+      views.flatMap((view) => [...renderUndoPlan(plan, view), ...renderDifferences(steps, view)]),
     );
   },
   "lease timetolive": (format) =>
@@ -68,7 +68,7 @@ const OUTPUTS: Readonly<Record<string, (format: OutputFormat) => Uint8Array | st
       header,
     ),
   "member list": (format) => renderMembers([member], format, header),
-  "member add": (format) => renderAddition(CHOSEN, { header, member, members: [member] }, format),
+  "member add": (format) => renderMemberAddition(CHOSEN, { header, member, members: [member] }, format),
   status: (format) => renderStatus(status, format),
   "user add": (format) => renderDone(`User ${CHOSEN} created`, format, header),
   "user list": (format) => renderNames("users", [CHOSEN], format, header),

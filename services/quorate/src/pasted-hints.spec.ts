@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import type { ResponseHeader } from "@quorate/client";
-import { renderAddition } from "./admin/members/member-output";
+import { renderMemberAddition } from "./admin/members/member-output";
 import { nextSteps } from "./admin/restore/next-steps";
 import { devClusterCommand } from "./connection/hints";
 
@@ -36,7 +36,7 @@ describe("a command in a hint keeps the user's values when it is pasted", () => 
     const member = { id: 2n, name: "", peerUrls: ["http://[::1]:2380"], clientUrls: [], isLearner: true };
     const first = { ...member, id: 1n, name: "m1", peerUrls: ["http://m1:2380"], isLearner: false };
     const header = { clusterId: 1n, memberId: 1n, revision: 0, term: 1 } as ResponseHeader;
-    const output = renderAddition("m 2", { header, member, members: [first, member] }, "simple");
+    const output = renderMemberAddition("m 2", { header, member, members: [first, member] }, "simple");
     const words = pasted(Buffer.from(output).toString(), "--name");
     expect([words[1], words.at(-1)]).toEqual(["m 2", "m1=http://m1:2380,m 2=http://[::1]:2380"]);
   });

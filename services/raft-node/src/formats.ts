@@ -8,7 +8,7 @@ import {
 import { ANCHOR_FORMAT, LOG_FORMAT } from "@quorate/storage";
 import { PEER_FORMAT, SNAPSHOT_FORMAT } from "@quorate/wire";
 import { NOTE_FORMAT, WITNESS_FORMAT } from "@quorate/witness";
-import { VOTERS_FORMAT } from "./disaster/expected-voters";
+import { EXPECTED_VOTERS_FORMAT } from "./disaster/expected-voters";
 import { SOURCES_FORMAT } from "./disaster/known-sources";
 import { LOG_TIMES_FORMAT } from "./lifecycle/log-times";
 import { TIMELINE_FORMAT } from "./timeline/timeline-file";
@@ -85,7 +85,7 @@ export const FORMATS = {
    */
   sources: SOURCES_FORMAT,
   /** The file `recovery.voters.json`, with the number of voters that a recovered cluster waits for. */
-  expectedVoters: VOTERS_FORMAT,
+  expectedVoters: EXPECTED_VOTERS_FORMAT,
   /**
    * The format of the file `log-times.json`, which lists the member's recent starts and where the log ended
    * at each start.

@@ -28,7 +28,7 @@ import { parseClusterName, type ClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import { QUORATE_VERSION } from "@quorate/telemetry";
 import type { BrokerSettings } from "@quorate/transport-nats";
-import { addressProblem } from "@quorate/witness";
+import { whyAddressIsInvalid } from "@quorate/witness";
 import { DEFAULT_LEADER_PRIORITY } from "./sites/placements";
 import type { AlarmClearing } from "./space/space-alarm";
 import { parseAutoCompaction, type AutoCompaction } from "./space/auto-compaction";
@@ -462,7 +462,7 @@ export function checkNodeSettings(settings: NodeSettings): string[] {
   for (const name of ["corruptCheckTime", "scrubInterval"] as const)
     if (parseDurationMs(settings[name]) === undefined)
       errorMessages.push(`--${flagName(name)} needs a time such as 30m or 24h, or 0`);
-  const witnessProblem = settings.witness === undefined ? undefined : addressProblem(settings.witness);
+  const witnessProblem = settings.witness === undefined ? undefined : whyAddressIsInvalid(settings.witness);
   if (witnessProblem !== undefined) errorMessages.push(`--witness: ${witnessProblem}`);
   if (readAutoCompaction(settings) !== "invalid") return errorMessages;
   return [

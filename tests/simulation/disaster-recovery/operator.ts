@@ -2,7 +2,7 @@ import {
   createInPlaceIntent,
   buildSurvey,
   createKeepIntent,
-  lossLines,
+  recoveryLossLines,
   planRecovery,
   type RecoveryIntent,
   type RecoveryPlan,
@@ -208,7 +208,7 @@ export class Operator {
       ({ clusterId }) => clusterId === chosen.lineage.clusterId,
     );
     this.#confirm(
-      lossLines(plan.losses),
+      recoveryLossLines(plan.losses),
       reached,
       otherSide && this.#abandonedSide(otherSide, chosen.lineage),
     );

@@ -1,6 +1,6 @@
 import {
   ACTIVE_RECORD,
-  BACKUP,
+  BACKUP_COPY_NAME,
   lineageOf,
   copyFieldsFromRecord,
   type SurveyedCopy,
@@ -23,7 +23,7 @@ export function hasCopy({ disk }: Pick<DataCopy, "disk">): boolean {
 export function takeBackup({ data, lineage, machine }: Node): DataCopy {
   const record = { ...ACTIVE_RECORD, lineage, identity: machine.disk.record.identity };
   return {
-    name: BACKUP,
+    name: BACKUP_COPY_NAME,
     kind: "backup",
     disk: { record, data: { ...data, log: data.log.slice(0, data.commit) } },
   };

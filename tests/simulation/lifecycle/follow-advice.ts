@@ -1,5 +1,5 @@
 import { hexId, randomPick } from "@quorate/base";
-import { remedyFor, type AdmissionRefusal, type LeaderRefusal, type Remedy } from "@quorate/lifecycle";
+import { remedyForOtherCluster, type AdmissionRefusal, type LeaderRefusal, type Remedy } from "@quorate/lifecycle";
 import { compareLogEnds } from "@quorate/lineage";
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
@@ -134,7 +134,7 @@ function collectAdvice(machine: Machine): Advice[] {
       ];
   // A member without a leader says so in its log, also before it knows the members.
   if (node && !node.leader && !node.isFenced) remedies.push({ kind: "restore-majority" });
-  if (machine.otherCluster) remedies.push(remedyFor(machine.otherCluster));
+  if (machine.otherCluster) remedies.push(remedyForOtherCluster(machine.otherCluster));
   return remedies.flatMap((remedy) => (remedy === undefined ? [] : [{ machine, remedy }]));
 }
 

@@ -10,7 +10,7 @@ import {
   membersToDial,
   retirementIn,
   review,
-  watchedUrls,
+  urlsToProbeForOtherClusters,
   type QueryResponses,
   type QueriedInitialMember,
   type CopyStatus,
@@ -199,7 +199,7 @@ export class Machine {
         notices: this.linkedNodes().map(({ notice }) => notice),
         ...(!world.isSeparateNode && {
           serverInfos: this.serverInfos([
-            ...watchedUrls({ record: disk.record, members }),
+            ...urlsToProbeForOtherClusters({ record: disk.record, members }),
             ...this.flags.seedPeerUrls,
           ]),
           callers: this.callers(),

@@ -2,10 +2,10 @@ import {
   ACTIVE_RECORD,
   recordAfterRecovery,
   describeWait,
-  findObstacle,
+  findIntentObstacle,
   markActive,
   NO_RECORD,
-  OBSTACLE_TEXTS,
+  RECOVERY_OBSTACLE_TEXTS,
   storedRecoveryIntent,
   withoutRecoveryIntent,
   type QueryResponses,
@@ -232,7 +232,7 @@ export class StartHost implements LifecycleHost {
     const stored = storedRecoveryIntent(disk.record);
     const intent = stored ?? disk.inPlaceIntent!;
     this.#disconnect();
-    const obstacle = findObstacle(intent, disk, disk.data === undefined ? "unreadable" : this.#logEnd());
+    const obstacle = findIntentObstacle(intent, disk, disk.data === undefined ? "unreadable" : this.#logEnd());
     if (obstacle === undefined) {
       const formerId = disk.data!.clusterId;
       applyInPlaceRecovery(this.machine, intent);
@@ -242,7 +242,7 @@ export class StartHost implements LifecycleHost {
     if (stored === undefined) disk.inPlaceIntent = undefined;
     else storeRecord(disk, withoutRecoveryIntent(disk.record));
     await this.#afterChange(
-      obstacle === undefined ? "ends its recovery" : `drops its order: ${OBSTACLE_TEXTS[obstacle]}`,
+      obstacle === undefined ? "ends its recovery" : `drops its order: ${RECOVERY_OBSTACLE_TEXTS[obstacle]}`,
     );
   }
 

@@ -1,7 +1,7 @@
 import { CorruptDatabaseError } from "../file/errors";
 import {
   fnv64a,
-  MAGIC,
+  BBOLT_MAGIC,
   META_BYTES,
   PAGE_BYTES_MAX,
   PAGE_BYTES_MIN,
@@ -36,7 +36,7 @@ export function encodeMetaPage(pageId: number, meta: Meta): Uint8Array {
   header.setUint16(8, PageFlag.META, true);
   const body = bytes.subarray(PAGE_HEADER_BYTES, PAGE_HEADER_BYTES + META_BYTES);
   const view = toDataView(body);
-  view.setUint32(0, MAGIC, true);
+  view.setUint32(0, BBOLT_MAGIC, true);
   view.setUint32(4, VERSION, true);
   view.setUint32(8, meta.pageBytes, true);
   writeUint64LE(view, 16, meta.root);
@@ -74,7 +74,7 @@ export function readMeta(readAt: ReadAt): Meta {
 export function isDatabase(readAt: ReadAt): boolean {
   for (let offset = 0; offset <= PAGE_BYTES_MAX; offset = Math.max(PAGE_BYTES_MIN, offset * 2)) {
     const bytes = readAt(offset + PAGE_HEADER_BYTES, 4);
-    if (bytes.length === 4 && toDataView(bytes).getUint32(0, true) === MAGIC) return true;
+    if (bytes.length === 4 && toDataView(bytes).getUint32(0, true) === BBOLT_MAGIC) return true;
   }
   return false;
 }
@@ -83,7 +83,7 @@ function tryReadMeta(readAt: ReadAt, offset: number): Meta | undefined {
   const bytes = readAt(offset + PAGE_HEADER_BYTES, META_BYTES);
   if (bytes.length < META_BYTES) return undefined;
   const view = toDataView(bytes);
-  if (view.getUint32(0, true) !== MAGIC || view.getUint32(4, true) !== VERSION) return undefined;
+  if (view.getUint32(0, true) !== BBOLT_MAGIC || view.getUint32(4, true) !== VERSION) return undefined;
   if (view.getBigUint64(CHECKSUM_OFFSET, true) !== fnv64a(bytes.subarray(0, CHECKSUM_OFFSET)))
     return undefined;
   const pageBytes = view.getUint32(8, true);

@@ -11,7 +11,7 @@
  * Pages 0 and 1 are meta pages. The valid one with the newer transaction is used. Keys and values follow all elements of a
  * page.
  */
-export const MAGIC = 0xed0cdaed;
+export const BBOLT_MAGIC = 0xed0cdaed;
 /** The version of bbolt's file format. */
 export const VERSION = 2;
 

@@ -5,7 +5,7 @@ import { splitBrainIn, vacatedUrls, type Addresses } from "../record";
 type MemberListEntry = RunningMember["members"][number];
 
 /** Returns the peer URLs at which a running member looks for other clusters. */
-export function watchedUrls(member: Pick<RunningMember, "record" | "members">): string[] {
+export function urlsToProbeForOtherClusters(member: Pick<RunningMember, "record" | "members">): string[] {
   const { record } = member;
   const { formerPeers = [], predecessorPeers = [], forcedFrom } = record.addresses;
   return [

@@ -7,7 +7,7 @@ export * from "./refusals";
 export * from "./remedy";
 export { retirementText, type UnusableDataReason } from "./unusable-data";
 export {
-  copiesText,
+  membersWithDataText,
   describeWait,
   noLeaderText,
   type AdmissionDelay,

@@ -28,7 +28,7 @@ export const RECOVERY_EFFECTS_TEXT =
   "All earlier revisions count as compacted, so watchers and caches read anew. Leases can't be renewed, and run out. Users must log in again.";
 
 /** Texts that explain why a member did not carry out a requested recovery, by reason. (`quorate recover` stores its request as a "recovery intent", which the member may have to drop.) */
-export const OBSTACLE_TEXTS: Readonly<Record<IntentObstacle, string>> = {
+export const RECOVERY_OBSTACLE_TEXTS: Readonly<Record<IntentObstacle, string>> = {
   unreadable: "its data can't be used",
   "other-cluster": "its data belong to another cluster now",
   corrupt: "its data are corrupt",
@@ -45,7 +45,7 @@ export function signOfLifeText(sign: SignOfLife): string {
 }
 
 /** Returns the lines that tell the operator which writes a recovery loses, or may lose. */
-export function lossLines(report: LossReport): string[] {
+export function recoveryLossLines(report: LossReport): string[] {
   const {
     chosen,
     lost: lostWrites,

@@ -3,7 +3,7 @@ import type { Flags, MemberWithData, ListedBackups, OldInitialBackup, AdmissionV
 import type { Retired } from "../record";
 import { remedyText, type Remedy } from "./remedy";
 import { retirementText, unusableDataText, type UnusableDataReason } from "./unusable-data";
-import { copiesText, joinProblemsText, type UrlProblem } from "./waits";
+import { membersWithDataText, joinProblemsText, type UrlProblem } from "./waits";
 
 /** The leader's negative response to a member's request to join. */
 export type LeaderRefusal = Extract<AdmissionVerdict, { kind: "refused" | "expired" }>;
@@ -215,8 +215,8 @@ function refusalText(reason: RefusalReason, flags: Flags, raftNodeDir: string): 
       );
     case "voters-began-other-cluster":
       return (
-        `${copiesText(reason.voters)} began another cluster named ${reason.cluster}, without the data of ` +
-        `${copiesText([reason.own])}. These data are kept, and may be the only copy.`
+        `${membersWithDataText(reason.voters)} began another cluster named ${reason.cluster}, without the data of ` +
+        `${membersWithDataText([reason.own])}. These data are kept, and may be the only copy.`
       );
   }
 }

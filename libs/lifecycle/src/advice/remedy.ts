@@ -8,7 +8,7 @@ export interface MemberLocation {
 }
 
 /** Returns the remedy for a conflict with another cluster of the same name. */
-export function remedyFor(
+export function remedyForOtherCluster(
   { twin: originalOrCopy, split: splitBrainState, restorePoints }: OtherCluster,
   location?: MemberLocation,
 ): Remedy {

@@ -81,7 +81,7 @@ export function describeWait(reason: WaitReason): WaitDescription {
         isExpected: true,
       };
     case "cluster-has-run": {
-      const dataLocationText = reason.copies.length === 0 ? "" : `. They are on ${copiesText(reason.copies)}`;
+      const dataLocationText = reason.copies.length === 0 ? "" : `. They are on ${membersWithDataText(reason.copies)}`;
       const dataStateText = reason.hasLostData ? "has lost its data" : "has none of its data";
       const text = `waiting for the cluster to serve: it has run, and this member ${dataStateText}${dataLocationText}`;
       return { text, remedy: RESTORE_MAJORITY_REMEDY, isExpected: true };
@@ -166,7 +166,7 @@ export function noLeaderText(noLeader: NoLeader): string {
 }
 
 /** Formats a list of the members that have the cluster's data, each with its revision and last Raft index. */
-export function copiesText(membersWithData: readonly MemberWithData[]): string {
+export function membersWithDataText(membersWithData: readonly MemberWithData[]): string {
   return membersWithData
     .map(({ name, copy }) =>
       copy === undefined ? name : `${name} (revision ${copy.revision}, raft index ${copy.lastIndex})`,

@@ -1,7 +1,7 @@
 import type { StartInput, MemberWithData } from "../inputs";
 import { wait, type Step } from "../step";
 import { startFirstRun } from "./first-run";
-import { queryMemberList, findOwnId, hasOwnUrls, hasEverStarted, healOrRefuse } from "./listed-member";
+import { queryMemberList, findOwnId, hasSamePeerUrlsAsFlags, hasEverStarted, healOrRefuse } from "./listed-member";
 import { joinRestoredCluster } from "./restored-cluster";
 
 /** The evidence that the cluster has run before, and that this initial member's current data directory had no part in it. */
@@ -29,12 +29,12 @@ function joinAsMember(startInput: StartInput, memberId: bigint, { hasLostData }:
   const memberListOrStep = queryMemberList(
     startInput,
     (member) =>
-      !hasEverStarted(member) && (member.id === memberId ? !hasLostData : hasOwnUrls(startInput, member)),
+      !hasEverStarted(member) && (member.id === memberId ? !hasLostData : hasSamePeerUrlsAsFlags(startInput, member)),
   );
   if (memberListOrStep === undefined || "kind" in memberListOrStep) return memberListOrStep;
   const initialMember = memberListOrStep.members.find(({ id }) => id === memberId);
   // The initial member may have been removed and added again, which gave it a new id.
-  const ownListEntry = initialMember ?? memberListOrStep.members.find((member) => hasOwnUrls(startInput, member));
+  const ownListEntry = initialMember ?? memberListOrStep.members.find((member) => hasSamePeerUrlsAsFlags(startInput, member));
   if (ownListEntry === undefined || hasEverStarted(ownListEntry) || (initialMember !== undefined && hasLostData))
     return healOrRefuse(startInput, ownListEntry?.id);
   if (initialMember !== undefined && lacksResponseOfRunningMember(startInput)) return undefined;

@@ -24,7 +24,7 @@ export function joinAsAdded(startInput: StartInput): Step {
 
 /** Joins as the member that has this process's peer URLs in the member list. */
 function joinByPeerUrls(startInput: StartInput): Step {
-  const isSelf = (member: ListedMember): boolean => hasOwnUrls(startInput, member);
+  const isSelf = (member: ListedMember): boolean => hasSamePeerUrlsAsFlags(startInput, member);
   const memberListOrStep = queryMemberList(startInput, isSelf);
   if (memberListOrStep === undefined) return wait({ kind: "member-id-unknown" });
   if ("kind" in memberListOrStep) return memberListOrStep;
@@ -87,7 +87,7 @@ export function findOwnId(startInput: StartInput, initialMemberId?: bigint): Ste
   );
   const ownListEntry =
     memberList?.members.find(({ id }) => id === initialMemberId) ??
-    memberList?.members.find((member) => hasOwnUrls(startInput, member));
+    memberList?.members.find((member) => hasSamePeerUrlsAsFlags(startInput, member));
   if (ownListEntry !== undefined && runHistory === "has-founded") return healOrRefuse(startInput, ownListEntry.id);
   // If the peers can't say whether this member has run ("unknown"), `joinById` would assume a first start. But the peers that list this member may only have been slow to answer, so the member waits instead.
   if (ownListEntry !== undefined && runHistory !== "unknown")
@@ -162,7 +162,7 @@ export function hasEverStarted({ clientUrls }: ListedMember): boolean {
   return clientUrls.length > 0;
 }
 
-export function hasOwnUrls({ flags }: StartInput, { peerUrls }: ListedMember): boolean {
+export function hasSamePeerUrlsAsFlags({ flags }: StartInput, { peerUrls }: ListedMember): boolean {
   return peerUrls.toSorted().join() === listedPeerUrls(flags).toSorted().join();
 }
 

@@ -11,7 +11,7 @@ import type { StartInput, ListedMember } from "../inputs";
 import { isOfCluster } from "../observations";
 import { ask, type Step } from "../step";
 import { startFirstRun } from "./first-run";
-import { hasOwnUrls, newestReport } from "./listed-member";
+import { hasSamePeerUrlsAsFlags, newestReport } from "./listed-member";
 
 /**
  * Returns the next step of an empty member that a restored cluster lists.
@@ -33,7 +33,7 @@ export function joinRestoredCluster(startInput: StartInput, ownId: bigint | unde
     return ask({ about: "reports", requiredIds: notices.map(({ sender }) => sender) });
   const isSelf = (member: ListedMember): boolean =>
     ownId === undefined
-      ? member.name === flags.name && (flags.isSeparateNode || hasOwnUrls(startInput, member))
+      ? member.name === flags.name && (flags.isSeparateNode || hasSamePeerUrlsAsFlags(startInput, member))
       : member.id === ownId;
   const ownListEntry = newestReport(reports.filter((report) => report.clusterId === clusterId))?.members.find(isSelf);
   if (ownListEntry === undefined || notices.some(({ sender }) => sender === ownListEntry.id)) return undefined;

@@ -25,7 +25,7 @@ export type Cancellation =
    */
   | { readonly state: "cancelled"; readonly recovery: RecoveryId };
 
-export const CANCELLATION: StateMachine<Cancellation> = [
+export const CANCELLATION_TRANSITIONS: StateMachine<Cancellation> = [
   [["none", "cancelled"], "checking", "the predecessor has served on"],
   [["checking"], "ruled-out", "its log has a client's write"],
   [["checking"], "cancelled", "its log has none"],

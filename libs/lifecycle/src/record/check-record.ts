@@ -1,18 +1,18 @@
 import { invariant } from "@quorate/base";
-import { CANCELLATION } from "./cancellation";
+import { CANCELLATION_TRANSITIONS } from "./cancellation";
 import { retirementIn, splitBrainIn, type MemberRecord } from "./member-record";
-import { MEMBERSHIP } from "./membership";
-import { RECOVERY } from "./recovery";
-import { RETIREMENT } from "./retirement";
-import { SPLIT_BRAIN } from "./split-brain";
+import { MEMBERSHIP_TRANSITIONS } from "./membership";
+import { RECOVERY_TRANSITIONS } from "./recovery";
+import { RETIREMENT_TRANSITIONS } from "./retirement";
+import { SPLIT_BRAIN_TRANSITIONS } from "./split-brain";
 import type { StateMachine } from "./state-machine";
 
 export const STATE_MACHINES = {
-  membership: MEMBERSHIP,
-  retirement: RETIREMENT,
-  recovery: RECOVERY,
-  cancellation: CANCELLATION,
-  splitBrain: SPLIT_BRAIN,
+  membership: MEMBERSHIP_TRANSITIONS,
+  retirement: RETIREMENT_TRANSITIONS,
+  recovery: RECOVERY_TRANSITIONS,
+  cancellation: CANCELLATION_TRANSITIONS,
+  splitBrain: SPLIT_BRAIN_TRANSITIONS,
 } as const;
 
 type MachineName = keyof typeof STATE_MACHINES;

@@ -5,7 +5,7 @@
  * one recovery may at the same time be retired by the next, or be a side of a split brain. The rest of the
  * record is plain data without states.
  *
- * The record is stored as it is, so its field names are a format: see `RECORD` in libs/member-directory.
+ * The record is stored as it is, so its field names are a format: see `MEMBER_RECORD_SCHEMA` in libs/member-directory.
  */
 import type { Lineage } from "@quorate/lineage";
 import type { Addresses } from "./addresses";

@@ -22,7 +22,7 @@ export type Membership =
  * it may have voted. The state is reset only when the record is moved aside together with the data
  * (quarantine).
  */
-export const MEMBERSHIP: StateMachine<Membership> = [
+export const MEMBERSHIP_TRANSITIONS: StateMachine<Membership> = [
   [["blank"], "active", "it bootstraps, or a person has added it"],
   [["blank"], "joining", "it needs a new id"],
   [["joining"], "admitted", "the leader admits it"],

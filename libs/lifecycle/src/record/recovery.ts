@@ -41,7 +41,7 @@ export interface RecoveryIntent {
 }
 
 /** The allowed transitions of {@link Recovery}. The member on which `quorate recover` runs never enters "applying". That command stores its instruction in a separate file, and not in the member record. */
-export const RECOVERY: StateMachine<Recovery> = [
+export const RECOVERY_TRANSITIONS: StateMachine<Recovery> = [
   [["none", "following"], "applying", "it meets a successor, or is the source of a failover"],
   [["applying"], "following", "done, and it may be unlisted"],
   [["applying"], "none", "done, and it is listed"],

@@ -42,7 +42,7 @@ export interface ExtraWrites {
   readonly toRevision?: number | undefined;
 }
 
-export const RETIREMENT: StateMachine<Retirement> = [
+export const RETIREMENT_TRANSITIONS: StateMachine<Retirement> = [
   [["none"], "rolled-back", "a peer knows a later start of it"],
   [["none"], "diverged", "the leader lacks its committed entries"],
   [["none"], "removed", "healing has given its place away"],

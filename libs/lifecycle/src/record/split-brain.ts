@@ -25,7 +25,7 @@ export interface Side {
  */
 export type OtherSide = RecoveryId & Pick<Ancestor, "nextRevision">;
 
-export const SPLIT_BRAIN: StateMachine<SplitBrain> = [
+export const SPLIT_BRAIN_TRANSITIONS: StateMachine<SplitBrain> = [
   [["none", "serving"], "fenced", "it and its successor both have new writes"],
   [["none"], "serving", "its predecessor reports new writes"],
   [["serving"], "none", "those reports end, or the operator keeps a side"],

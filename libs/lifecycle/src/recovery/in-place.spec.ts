@@ -1,13 +1,13 @@
 import { lossIndexOf } from "@quorate/lineage";
 import { FAILED_OVER, REQUEST } from "../../testing/recovered-cluster";
 import { CORRUPTION, FORK, LINEAGE, USED_RECORD } from "../../testing/starting-member";
-import { OBSTACLE_TEXTS } from "../advice";
+import { RECOVERY_OBSTACLE_TEXTS } from "../advice";
 import type { DiskState } from "../inputs";
-import { recordAfterRecovery, findObstacle, createSourceIntent, type IntentObstacle } from "./in-place";
+import { recordAfterRecovery, findIntentObstacle, createSourceIntent, type IntentObstacle } from "./in-place";
 
 describe("the source of a recovery", () => {
   const obstacle = (isFailover: boolean, log: object = {}, directory: Partial<DiskState> = {}) =>
-    findObstacle(
+    findIntentObstacle(
       createSourceIntent({ ...REQUEST, isFailover }),
       { record: USED_RECORD, ...directory },
       { memberId: 1n, cluster: "c", clusterId: 8n, last: FORK, readAt: 6000, ...log },
@@ -31,7 +31,7 @@ describe("the source of a recovery", () => {
 
   it("drops a failover that has waited on a stopped machine, but finishes quorate recover", () => {
     expect(obstacle(true, { readAt: 66_000 })).toBe("late");
-    expect(OBSTACLE_TEXTS.late).toContain("more than 60 s ago");
+    expect(RECOVERY_OBSTACLE_TEXTS.late).toContain("more than 60 s ago");
     expect(obstacle(false, { readAt: 66_000 })).toBeUndefined();
   });
 

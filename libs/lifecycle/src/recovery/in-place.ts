@@ -91,7 +91,7 @@ export function createSourceIntent(request: RecoveryRequest): RecoveryIntent {
  *
  * @returns The reason to drop the intent, or `undefined` if it may be carried out.
  */
-export function findObstacle(
+export function findIntentObstacle(
   { lineage, isSource }: RecoveryIntent,
   { record, corruption }: Pick<DiskState, "record" | "corruption">,
   log: QueryResponses["log"],

@@ -4,7 +4,7 @@ export * from "./loss-report";
 export { computeLoss, type Loss } from "./losses";
 export { mostUpToDateFirst } from "./rank-copies";
 export {
-  BACKUP,
+  BACKUP_COPY_NAME,
   findSignOfLife,
   copyFieldsFromRecord,
   type SurveyedCopy,

@@ -121,7 +121,7 @@ export interface Survey {
   readonly memberWithLeader: string | undefined;
 }
 
-export const BACKUP = "backup";
+export const BACKUP_COPY_NAME = "backup";
 
 /** Evidence that a cluster has not lost its quorum. */
 export type SignOfLife =

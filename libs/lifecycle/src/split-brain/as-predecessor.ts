@@ -3,7 +3,7 @@ import type { RunningMember, SideReport } from "../inputs";
 import type { Observations, Successor } from "../observations";
 import { fencedBy, type OtherSide, type RecordChange } from "../record";
 import type { Conflict, Reaction } from "./reaction";
-import { verdictToChange, hasJudged, outliveOrFence } from "./verdicts";
+import { verdictToChange, hasDecidedOnRecovery, outliveOrFence } from "./verdicts";
 
 /**
  * Decides what a running member does about a successor cluster, which a recovery has created to replace the
@@ -12,7 +12,7 @@ import { verdictToChange, hasJudged, outliveOrFence } from "./verdicts";
 export function reactAsPredecessor(member: RunningMember, observations: Observations): Reaction | undefined {
   const { record, lineage: ownLineage } = member;
   const [successorMember] = observations.successorClusterMembers;
-  const isRecoveryUndecided = successorMember !== undefined && !hasJudged(record, ownLineage, successorMember);
+  const isRecoveryUndecided = successorMember !== undefined && !hasDecidedOnRecovery(record, ownLineage, successorMember);
   const otherSide = fencedBy(record, ownLineage.clusterId);
   if (otherSide !== undefined)
     return isRecoveryUndecided

@@ -15,7 +15,7 @@ import {
   type MemberRecord,
 } from "../record";
 import { ask, write, type Step } from "../step";
-import { verdictToChange, hasJudged, judgePredecessor, mayBeRolledBack } from "./verdicts";
+import { verdictToChange, hasDecidedOnRecovery, judgePredecessor, mayBeRolledBack } from "./verdicts";
 
 /**
  * Checks whether a recovery has created a successor cluster to replace this member's cluster, and decides
@@ -32,7 +32,7 @@ export function checkSuccessorAtStart(startInput: StartInput, identity: Identity
   if (successorMember === undefined) return undefined;
   // The member has already decided how to react to this recovery. That decision stands, so the start
   // continues.
-  if (hasJudged(record, ownLineage, successorMember))
+  if (hasDecidedOnRecovery(record, ownLineage, successorMember))
     return record.notedSuccessor === undefined ? undefined : write({ ...record, notedSuccessor: undefined });
 
   const { ownData } = startInput.responses;

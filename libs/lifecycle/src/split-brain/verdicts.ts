@@ -98,7 +98,7 @@ export function judgeSuccessor(
  * Whether the member has already decided how to react to the latest recovery of this successor cluster (the
  * cluster that was created to replace the member's own).
  */
-export function hasJudged(record: MemberRecord, ownLineage: Lineage, successor: Successor): boolean {
+export function hasDecidedOnRecovery(record: MemberRecord, ownLineage: Lineage, successor: Successor): boolean {
   const otherSide = fencedBy(record, ownLineage.clusterId);
   return hasOutlived(otherSide === undefined ? ownLineage : { outlived: [otherSide] }, successor.lineage);
 }

@@ -8,7 +8,7 @@
  * `--moved-from`. The flag names the former address. So if it stays in the settings and the member is cloned
  * later, it doesn't confirm the clone.
  */
-import { abandonedPeerUrls, recordAfterMove, watchedUrls } from "../addresses";
+import { abandonedPeerUrls, recordAfterMove, urlsToProbeForOtherClusters } from "../addresses";
 import { connectAsPossibleClone } from "../brokers";
 import type { StartInput } from "../inputs";
 import { lastListenedUrls } from "../observations";
@@ -70,7 +70,7 @@ function needsConfirmation(startInput: StartInput, identity: Identity): boolean 
   // A member that knows no other member needs no confirmation: even if it is a clone, it can't connect to its
   // original's cluster.
   const ownUrls = [...formerUrls, ...vacatedUrls(record.addresses)];
-  return watchedUrls({ record, members: [] }).some((url) => !ownUrls.includes(url));
+  return urlsToProbeForOtherClusters({ record, members: [] }).some((url) => !ownUrls.includes(url));
 }
 
 /** Whether two lists of URLs have a host and port in common. The scheme is ignored, so that turning on TLS doesn't count as moving to a new address. */

@@ -9,7 +9,7 @@ import { readMemberRecord } from "../member-record";
 import { AnchorFile } from "../node/anchor-file";
 import { readNodeDirectory } from "../node-directory";
 import { migrateRecord, readRecord, writeRecord } from "../record/record-file";
-import { FLAT_RECORD, upgradeOldFiles, type FlatRecord } from "./flat-record";
+import { FLAT_RECORD_SCHEMA, upgradeOldFiles, type FlatRecord } from "./flat-record";
 
 type Machine = keyof typeof STATE_MACHINES;
 type Row = { [Name in Machine]: [Name, string, MemberRecord[Name], Partial<FlatRecord>] }[Machine];
@@ -176,7 +176,7 @@ describe("a stored record with every field", () => {
 
   it("leaves out no field of the file", () => {
     const fields = [...[whole, ...cancellations].flatMap((one) => Object.keys(one)), "failoverOrder"];
-    expect(fields.toSorted()).toEqual(Object.keys(FLAT_RECORD.shape).toSorted());
+    expect(fields.toSorted()).toEqual(Object.keys(FLAT_RECORD_SCHEMA.shape).toSorted());
   });
 
   it("gives each fact its place in the record", () => {

@@ -19,51 +19,51 @@ import type { Lineage } from "@quorate/lineage";
 import { ID } from "@quorate/storage";
 import * as z from "zod";
 import {
-  ADDRESSES,
-  AGREEMENT,
-  FORK,
-  IDENTITY,
-  LINEAGE,
-  OTHER_SIDE,
-  RECOVERY_ID,
-  RETIRED,
-  SUCCESSION,
+  ADDRESSES_SCHEMA,
+  BOOTSTRAP_AGREEMENT_SCHEMA,
+  FORK_SCHEMA,
+  MEMBER_IDENTITY_SCHEMA,
+  LINEAGE_SCHEMA,
+  OTHER_SIDE_SCHEMA,
+  RECOVERY_ID_SCHEMA,
+  RETIRED_SCHEMA,
+  IN_PLACE_INTENT_SCHEMA,
 } from "../record-schema";
 
-export const BOOTSTRAP_FILE_SCHEMA = AGREEMENT.partial().extend({
+export const BOOTSTRAP_FILE_SCHEMA = BOOTSTRAP_AGREEMENT_SCHEMA.partial().extend({
   directoryId: z.string(),
   hasBegun: z.boolean(),
 });
 export const ADMISSION_FILE_SCHEMA = z.object({ memberId: ID, isGranted: z.boolean() });
-export const FORMAT_1_RETIREMENT_SCHEMA = RETIRED.pick({ clusterId: true, fromIndex: true }).extend({
-  cause: RETIRED.shape.state,
-  kept: RETIRED.shape.extraWrites,
+export const FORMAT_1_RETIREMENT_SCHEMA = RETIRED_SCHEMA.pick({ clusterId: true, fromIndex: true }).extend({
+  cause: RETIRED_SCHEMA.shape.state,
+  kept: RETIRED_SCHEMA.shape.extraWrites,
 });
-const FORMAT_1_FAILOVER_SCHEMA = RECOVERY_ID.extend({ held: FORK, abandoned: z.array(ID).optional() });
-export const FLAT_RECORD = ADDRESSES.omit({ own: true }).extend({
+const FORMAT_1_FAILOVER_SCHEMA = RECOVERY_ID_SCHEMA.extend({ held: FORK_SCHEMA, abandoned: z.array(ID).optional() });
+export const FLAT_RECORD_SCHEMA = ADDRESSES_SCHEMA.omit({ own: true }).extend({
   directoryId: z.string().optional(),
   hasBegun: z.boolean(),
-  identity: IDENTITY.optional(),
-  lineage: LINEAGE.optional(),
-  agreement: AGREEMENT.optional(),
+  identity: MEMBER_IDENTITY_SCHEMA.optional(),
+  lineage: LINEAGE_SCHEMA.optional(),
+  agreement: BOOTSTRAP_AGREEMENT_SCHEMA.optional(),
   admission: ADMISSION_FILE_SCHEMA.optional(),
   retirement: FORMAT_1_RETIREMENT_SCHEMA.optional(),
   rivalId: ID.optional(),
-  peerUrls: ADDRESSES.shape.own,
+  peerUrls: ADDRESSES_SCHEMA.shape.own,
   marksRestores: z.boolean().optional(),
   restoredAt: z.number().optional(),
-  cancelled: RECOVERY_ID.optional(),
+  cancelled: RECOVERY_ID_SCHEMA.optional(),
   failoverOrder: FORMAT_1_FAILOVER_SCHEMA.optional(),
   proposals: z.array(ID).optional(),
-  successor: LINEAGE.optional(),
-  succession: SUCCESSION.optional(),
+  successor: LINEAGE_SCHEMA.optional(),
+  succession: IN_PLACE_INTENT_SCHEMA.optional(),
   mayBeUnlisted: z.boolean().optional(),
   outlivedBy: z.array(z.string()).optional(),
   isUsed: z.boolean().optional(),
-  split: z.object({ clusterId: ID, rival: OTHER_SIDE, isHeld: z.boolean() }).optional(),
+  split: z.object({ clusterId: ID, rival: OTHER_SIDE_SCHEMA, isHeld: z.boolean() }).optional(),
 });
 
-export type FlatRecord = z.infer<typeof FLAT_RECORD>;
+export type FlatRecord = z.infer<typeof FLAT_RECORD_SCHEMA>;
 
 /**
  * The contents of the files that hold a member's lifecycle record in the old format 1. A field is `undefined`

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { StoredMemberError } from "../errors";
-import { readMember, writeMember } from "./member-file";
+import { readMemberIdentity, writeMemberIdentity } from "./member-file";
 
 const MEMBER: Identity = {
   name: "a",
@@ -24,9 +24,9 @@ describe("member.json", () => {
   afterEach(() => rmSync(dataDir, { recursive: true }));
 
   it("returns the stored identity, and none before the first start", async () => {
-    expect(readMember(dataDir)).toBeUndefined();
-    await writeMember(dataDir, MEMBER);
-    expect(readMember(dataDir)).toEqual(MEMBER);
+    expect(readMemberIdentity(dataDir)).toBeUndefined();
+    await writeMemberIdentity(dataDir, MEMBER);
+    expect(readMemberIdentity(dataDir)).toEqual(MEMBER);
   });
 
   it.each([
@@ -34,9 +34,9 @@ describe("member.json", () => {
     ["another id", (text: string) => text.replace("fffffffffffffff0", "somebody")],
     ["nothing", () => ""],
   ])("with %s is reported as corrupt, not as missing", async (_what, corrupt) => {
-    await writeMember(dataDir, MEMBER);
+    await writeMemberIdentity(dataDir, MEMBER);
     const path = join(dataDir, "member.json");
     writeFileSync(path, corrupt(readFileSync(path, "utf8")));
-    expect(() => readMember(dataDir)).toThrow(StoredMemberError);
+    expect(() => readMemberIdentity(dataDir)).toThrow(StoredMemberError);
   });
 });

@@ -6,10 +6,10 @@ import type { Identity } from "@quorate/lifecycle";
 import { CorruptJsonError, readJsonFile, StorageFormatError, formatStoredJson } from "@quorate/storage";
 import { StoredMemberError } from "../errors";
 import { inferForced } from "../migrations/infer-forced";
-import { IDENTITY } from "../record-schema";
+import { MEMBER_IDENTITY_SCHEMA } from "../record-schema";
 
 /** The format of `member.json`. `forced` is `null` if the last start had no `--force-new-cluster`. */
-const MEMBER_FILE_FORMAT = { format: 1, schema: IDENTITY.extend({ forced: IDENTITY.shape.forced.nullable() }) };
+const MEMBER_FILE_FORMAT = { format: 1, schema: MEMBER_IDENTITY_SCHEMA.extend({ forced: MEMBER_IDENTITY_SCHEMA.shape.forced.nullable() }) };
 
 /** The file that holds a member's identity. The file lies next to the subdirectory `member`. */
 export const MEMBER_FILE = "member.json";
@@ -19,7 +19,7 @@ export const MEMBER_FILE = "member.json";
  *
  * @throws {StoredMemberError} The file can't be read or is corrupt.
  */
-export function readMember(dataDir: string): Identity | undefined {
+export function readMemberIdentity(dataDir: string): Identity | undefined {
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     const storedIdentity = readJsonFile(join(dataDir, MEMBER_FILE), MEMBER_FILE_FORMAT);
@@ -42,7 +42,7 @@ export function readMember(dataDir: string): Identity | undefined {
  * Writes the member's identity to `member.json`, durably and atomically: a crash leaves either the old or the
  * new content.
  */
-export async function writeMember(dataDir: string, member: Identity): Promise<void> {
+export async function writeMemberIdentity(dataDir: string, member: Identity): Promise<void> {
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
   const storedIdentity = { ...member, forced: member.forced ?? null };
   await replaceFileAsync(join(dataDir, MEMBER_FILE), formatStoredJson(MEMBER_FILE_FORMAT, storedIdentity));

@@ -8,9 +8,9 @@ import { NO_RECORD, type MemberRecord } from "@quorate/lifecycle";
 import { jsonWithIds, readJsonFileUnlessCorrupt, writeJsonFile } from "@quorate/storage";
 import { readOldRecord, removeOldFiles } from "../migrations/old-record-files";
 import { readAnchor, LOG_DIRECTORY } from "../node/read-anchor";
-import { RECORD, RECORD_FILE, RECORD_FORMAT } from "../record-schema";
+import { MEMBER_RECORD_SCHEMA, RECORD_FILE, RECORD_FORMAT } from "../record-schema";
 
-const RECORD_FILE_FORMAT = { format: RECORD_FORMAT, schema: RECORD };
+const RECORD_FILE_FORMAT = { format: RECORD_FORMAT, schema: MEMBER_RECORD_SCHEMA };
 
 /**
  * Reads the member's lifecycle record (identity, membership and recovery state) from a raft-node's directory,

@@ -8,7 +8,7 @@ import type { Lineage } from "@quorate/lineage";
 import { ID, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
 import { reusesClusterName } from "../ids/cluster-id";
-import { RECOVERY_ID } from "../record-schema";
+import { RECOVERY_ID_SCHEMA } from "../record-schema";
 import { readRecoveryFile, RECOVERY_FORMAT } from "./recovery-file";
 
 const RECOVERED_FILE = "recovered.json";
@@ -22,7 +22,7 @@ const RECOVERED_FILE_FORMAT = {
     /** The id of a replaced cluster that a restore with etcd's tools has brought back (`revivedClusterId` in the member record). */
     rival: ID.optional(),
     /** The recovery that was cancelled, if the member is returning to the former cluster. */
-    cancelled: RECOVERY_ID.optional(),
+    cancelled: RECOVERY_ID_SCHEMA.optional(),
   }),
 };
 
@@ -88,7 +88,7 @@ function resolveLineage(
  */
 function resolveCancellation(
   { cancellation }: MemberRecord,
-  cancelledRecovery: z.infer<typeof RECOVERY_ID> | undefined,
+  cancelledRecovery: z.infer<typeof RECOVERY_ID_SCHEMA> | undefined,
 ): MemberRecord["cancellation"] {
   if (cancellation.state === "checking") return cancellation;
   if (cancelledRecovery !== undefined) return { state: "cancelled", recovery: cancelledRecovery };

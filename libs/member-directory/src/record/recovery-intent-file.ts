@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import type { RecoveryIntent } from "@quorate/lifecycle";
 import { writeJsonFile } from "@quorate/storage";
-import { SUCCESSION } from "../record-schema";
+import { IN_PLACE_INTENT_SCHEMA } from "../record-schema";
 import { readRecoveryFile } from "./recovery-file";
 
 /**
@@ -16,7 +16,7 @@ export const SUCCESSION_FILE = "succession.json";
 /** The version of the file's JSON format. */
 export const SUCCESSION_FORMAT = 1;
 
-const RECOVERY_INTENT_JSON = { format: SUCCESSION_FORMAT, schema: SUCCESSION };
+const RECOVERY_INTENT_JSON = { format: SUCCESSION_FORMAT, schema: IN_PLACE_INTENT_SCHEMA };
 
 /** Returns true if the raft-node's directory has a recovery intent file. "In place" means that the recovery keeps using the data in this directory. */
 export function hasInPlaceIntent(nodeDir: string): boolean {

@@ -156,7 +156,7 @@ export class Reassembler {
     if (fragment.part === 0) {
       partialMessage.subject = message.subject;
       partialMessage.reply = message.reply;
-      partialMessage.headers = withoutFragment(message.headers);
+      partialMessage.headers = withoutFragmentHeader(message.headers);
     }
     partialMessage.add(fragment, message.payload);
     if (!partialMessage.complete) {
@@ -249,7 +249,7 @@ export class Reassembler {
   }
 }
 
-export function withoutFragment(headers: Headers | undefined): Headers | undefined {
+export function withoutFragmentHeader(headers: Headers | undefined): Headers | undefined {
   if (headers === undefined) return undefined;
   const { [FRAGMENT_HEADER]: _fragment, ...otherHeaders } = headers;
   return Object.keys(otherHeaders).length === 0 ? undefined : otherHeaders;

@@ -18,7 +18,7 @@ import {
   type FragmentPart,
 } from "./fragment";
 import { fetchDeferredResponse, deferredResponseSize } from "./deferred-response";
-import { withoutFragment, type Reassembler } from "./reassembler";
+import { withoutFragmentHeader, type Reassembler } from "./reassembler";
 
 /**
  * A request's timeout may be reported up to this much late, so that requests with nearby deadlines share one
@@ -212,7 +212,7 @@ export class RequestMux {
     const sendRequest = this.request.bind(this);
     fetchDeferredResponse({ subject: reply, bytes }, sendRequest, this.dependencies.clock, (payload) => {
       if (payload === undefined) this.#finish(request, { kind: "no-answer", why: "timeout" });
-      else this.#finishWithResponse(request, { payload, isLasting: true }, withoutFragment(headers));
+      else this.#finishWithResponse(request, { payload, isLasting: true }, withoutFragmentHeader(headers));
     });
   }
 

@@ -7,7 +7,7 @@ import { encodeAuthCommand } from "../etcd-api/auth";
 import {
   decodeCommandBatch,
   decodeRawCommandBatch,
-  isApplicable,
+  canAllMembersApply,
   decodeRead,
   encodeCommandBatch,
   type RawCommand,
@@ -50,7 +50,7 @@ describe("command batches", () => {
         { kind: "txn", bytes: Uint8Array.of(1, 2) },
       ];
       const payload = encodeCommandBatch(commands);
-      expect(isApplicable(payload, 1)).toBe(true);
+      expect(canAllMembersApply(payload, 1)).toBe(true);
       const decoded = decodeRawCommandBatch(payload);
       expect(decoded.map(({ kind }) => kind)).toEqual(["put", "txn"]);
       expect(decoded.map(({ bytes }, at) => Buffer.compare(bytes, commands[at]!.bytes))).toEqual([0, 0]);
@@ -122,32 +122,32 @@ describe("command batches", () => {
   });
 });
 
-describe("isApplicable", () => {
+describe("canAllMembersApply", () => {
   const put = { kind: "put", bytes: etcdserverpb.PutRequest.encode({ key }).finish() } as const;
   const grant = { kind: "lease-grant", bytes: new Uint8Array(300) } as const;
   const unknown = Uint8Array.of(0x0a, 4, 0x72, 2, 1, 2); // a command of kind 14
 
   it("is true for known kinds, whatever the requests contain", () => {
-    expect(isApplicable(encodeCommandBatch([put, grant, put]), 1)).toBe(true);
-    expect(isApplicable(encodeCommandBatch([]), 1)).toBe(true);
+    expect(canAllMembersApply(encodeCommandBatch([put, grant, put]), 1)).toBe(true);
+    expect(canAllMembersApply(encodeCommandBatch([]), 1)).toBe(true);
   });
 
   it("is false for a kind of a later cluster version, until the cluster has this version", () => {
     const batch = encodeCommandBatch([put, grant]);
     const since = { "lease-grant": 3 } as const;
-    expect([2, 3, 4].map((version) => isApplicable(batch, version, since))).toEqual([false, true, true]);
+    expect([2, 3, 4].map((version) => canAllMembersApply(batch, version, since))).toEqual([false, true, true]);
   });
 
   it("is false for an unknown kind at any position", () => {
     const batch = Uint8Array.of(...encodeCommandBatch([put]), ...unknown);
-    expect(isApplicable(batch, 9)).toBe(false);
+    expect(canAllMembersApply(batch, 9)).toBe(false);
     expect(() => decodeCommandBatch(batch)).toThrow(expect.objectContaining({ unknownKind: true }));
   });
 
   it("is true for a new key of tokens", () => {
     const request = { action: "set-token-key", tokenKey: "00", replaces: true } as const;
     const batch = encodeCommandBatch([put, { kind: "auth", bytes: encodeAuthCommand(request) }]);
-    expect(isApplicable(batch, 12)).toBe(true);
+    expect(canAllMembersApply(batch, 12)).toBe(true);
     expect(decodeCommandBatch(batch)[1]).toEqual({ kind: "auth", request });
   });
 
@@ -155,16 +155,16 @@ describe("isApplicable", () => {
     const batch = encodeCommandBatch([put, grant]);
     for (let length = 1; length < batch.length; length += 1) {
       const cut = batch.subarray(0, length);
-      if (length !== encodeCommandBatch([put]).length) expect(isApplicable(cut, 1)).toBe(false);
+      if (length !== encodeCommandBatch([put]).length) expect(canAllMembersApply(cut, 1)).toBe(false);
     }
-    expect(isApplicable(Uint8Array.of(0x0a, 0), 1)).toBe(false);
-    expect(isApplicable(Uint8Array.of(0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1), 1)).toBe(false);
+    expect(canAllMembersApply(Uint8Array.of(0x0a, 0), 1)).toBe(false);
+    expect(canAllMembersApply(Uint8Array.of(0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1), 1)).toBe(false);
   });
 
   it("agrees with the decoder about random bytes: accepted batches have no unknown kinds", async () => {
     await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 30 }), (bytes) => {
-        if (!isApplicable(bytes, 1)) return;
+        if (!canAllMembersApply(bytes, 1)) return;
         try {
           decodeRawCommandBatch(bytes);
         } catch (error) {

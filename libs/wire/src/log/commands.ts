@@ -183,7 +183,7 @@ function decodeReadRequest(raw: RawRead): ReadCommand {
  * @param clusterVersion The cluster version at the end of the log.
  * @param minVersionByKind The minimum cluster version of each command kind that needs a version above 12. All members support version 12.
  */
-export function isApplicable(
+export function canAllMembersApply(
   payload: Uint8Array,
   clusterVersion: number,
   minVersionByKind: Partial<Record<RawCommand["kind"], number>> = MIN_VERSION_BY_KIND,

@@ -93,7 +93,7 @@ interface TracedBatch {
  *
  * @throws {DecodeError}
  */
-export function withoutCommands(
+export function withoutStaleCommands(
   { batch, traces }: TracedBatch,
   isStale: (position: number) => boolean,
 ): TracedBatch {

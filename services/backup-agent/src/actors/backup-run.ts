@@ -27,7 +27,7 @@ import {
 import { checkEncryption, type EncryptionChoice } from "./encryption-rule";
 import type { HistoryTracker } from "./history-tracker";
 import { inSpan } from "./in-span";
-import { hasOutgrownBase, KEPT_IN_PLACE_REASON, lastRankChangeTime } from "./stream-rules";
+import { hasOutgrownBase, KEPT_IN_PLACE_REASON, lastRecoveryTime } from "./stream-rules";
 import type { TargetGuard } from "./target-guard";
 
 export interface BackupRunOptions extends EncryptionChoice {
@@ -277,7 +277,7 @@ export class BackupRun {
     // The parent's `endDigest` is the hash of the events of its last revision. Without that hash, a rollback of the cluster since the parent backup would go unnoticed, and the backup chain would mix two diverged histories.
     if (parent.label !== undefined && parent.endDigest === undefined)
       return this.#logFallbackToFullBackup("the lineage of the last backup is lost");
-    if (lastRankChangeTime(view.lineage) > lastRankChangeTime(parent.lineage))
+    if (lastRecoveryTime(view.lineage) > lastRecoveryTime(parent.lineage))
       return this.#logFallbackToFullBackup(KEPT_IN_PLACE_REASON);
     /** The parent's place in its chain of backups, or `undefined` if no complete chain leads to the parent. */
     const parentChainLink = chainLinksById(catalog.backups).get(parent.id);

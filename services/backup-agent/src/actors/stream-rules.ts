@@ -32,7 +32,7 @@ export function whyStreamBreaks(
   const streamLineage = end.lineage;
   const clusterLineage = view.lineage;
   if (!isSameCluster(streamLineage, clusterLineage)) return "the last backup is of another cluster";
-  if (lastRankChangeTime(clusterLineage) > lastRankChangeTime(streamLineage)) return KEPT_IN_PLACE_REASON;
+  if (lastRecoveryTime(clusterLineage) > lastRecoveryTime(streamLineage)) return KEPT_IN_PLACE_REASON;
   const isRolledBack =
     view.appliedIndex >= end.appliedIndex && hasKeptEntries(end, view.startLists) === false;
   return isRolledBack || hasLostWrites(end, view)
@@ -68,7 +68,7 @@ export const KEPT_IN_PLACE_REASON = "the cluster was kept in place of another on
  * Returns the time of the last recovery or failover that created this cluster, or that this cluster has
  * survived. Returns 0 if there was none.
  */
-export function lastRankChangeTime(lineage: Lineage | undefined): number {
+export function lastRecoveryTime(lineage: Lineage | undefined): number {
   if (lineage === undefined) return 0;
   return (lineage.outlived ?? []).reduce(
     (last, recovery) => Math.max(last, recovery.orderedAt),

@@ -1,7 +1,7 @@
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { writeFence, writeMember } from "@quorate/member-directory";
+import { writeFence, writeMemberIdentity } from "@quorate/member-directory";
 import type { PlannedData } from "./check-plan";
 import { checkDataDirectory } from "./data-directory";
 
@@ -25,7 +25,7 @@ describe("checkDataDirectory", () => {
   }
 
   function isOf(name: string, cluster: string): Promise<void> {
-    return writeMember(data.dir, {
+    return writeMemberIdentity(data.dir, {
       name,
       cluster,
       memberId: 1n,

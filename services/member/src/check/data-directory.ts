@@ -3,7 +3,7 @@ import { accessSync, constants, existsSync, readdirSync, statSync } from "node:f
 import { join } from "node:path";
 import { messageOf, hasErrorCode } from "@quorate/base";
 import { DIRECTORY_CHANGE_TEXTS } from "@quorate/lifecycle";
-import { explainFence, readFence, readMember, readAnchor } from "@quorate/member-directory";
+import { explainFence, readFence, readMemberIdentity, readAnchor } from "@quorate/member-directory";
 import {
   failure,
   fileSystemAdvice,
@@ -95,7 +95,7 @@ function contentFindings({ dir, nodeDir, member }: PlannedData): Finding[] {
   if (!existsSync(dir)) return [ok(FINDING_SUBJECT, `${dir} will be made`)];
   try {
     if (member === undefined) return [ok(FINDING_SUBJECT, `${dir} can be written${describeLogEnd(nodeDir)}`)];
-    const storedMember = readMember(dir);
+    const storedMember = readMemberIdentity(dir);
     if (storedMember === undefined) return [ok(FINDING_SUBJECT, `${dir} belongs to no member yet`)];
     const { name, cluster, hasRun } = storedMember;
     if (name !== member.name)

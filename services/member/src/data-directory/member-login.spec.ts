@@ -1,7 +1,7 @@
 import fs, { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { writeMember } from "@quorate/member-directory";
+import { writeMemberIdentity } from "@quorate/member-directory";
 import { writeBrokerConfig } from "./broker-files";
 import { defaultDirectories, localCredentials, memberLogin } from "./member-login";
 
@@ -9,7 +9,7 @@ describe("the login of a member on this machine", () => {
   it("is found in its data directory", async () => {
     const dataDir = mkdtempSync(join(tmpdir(), "member-login-"));
     expect(memberLogin(dataDir)).toBeUndefined();
-    await writeMember(dataDir, {
+    await writeMemberIdentity(dataDir, {
       ...{ name: "m1", memberId: 1n, clusterId: 2n, cluster: "prod", origin: "founder", hasRun: true },
       peers: [],
     });

@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { resolveMemberDirectory, readMember } from "@quorate/member-directory";
+import { resolveMemberDirectory, readMemberIdentity } from "@quorate/member-directory";
 import { brokerCredentialsPath } from "./broker-files";
 
 /** How a command connects to the cluster through a member on this machine. The fields are the values for the command's flags. */
@@ -65,7 +65,7 @@ export function memberLogin(
     const config = readFileSync(join(dataDir, "broker", "nats-server.conf"), "utf8");
     const proxyMatch = address === "public" ? /^# entrance: nats:\/\/(.*)$/m.exec(config) : null;
     const listenAddress = (proxyMatch ?? /^listen: "(.*)"$/m.exec(config))?.[1];
-    const member = readMember(dataDir);
+    const member = readMemberIdentity(dataDir);
     if (listenAddress === undefined || member === undefined) return undefined;
     const brokerCredentials = brokerCredentialsPath(dataDir, user);
     return {

@@ -33,8 +33,8 @@ import {
   configuredDataDir,
   TAKEOVER_SUBDIRECTORY,
   MEMBER_FILE,
-  readMember,
-  writeMember,
+  readMemberIdentity,
+  writeMemberIdentity,
   readMemberRecord,
   writeMemberRecord,
   resolveMemberDirectory,
@@ -273,7 +273,7 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
       const etcdClusterId =
         settings.dataDir === this.#rootDataDir
           ? undefined
-          : (this.#etcdData ?? readMember(settings.dataDir))?.clusterId;
+          : (this.#etcdData ?? readMemberIdentity(settings.dataDir))?.clusterId;
       const isTakingOver = etcdClusterId !== undefined && network.brokerCluster === network.cluster;
       const serverNameFields = {
         ancestors: network.ancestors,
@@ -355,7 +355,7 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
               ...record,
               lineage: { clusterId, mark: deriveLineageMark(ballotChoice.directories), ancestors: [] },
             }));
-          await writeMember(dataDir, { ...identity, hasRun });
+          await writeMemberIdentity(dataDir, { ...identity, hasRun });
         },
       },
     );
@@ -471,7 +471,7 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
 
   #hasOwnData(): boolean {
     const { dataDir, nodeDir } = this.settings;
-    const storedMember = readMember(dataDir);
+    const storedMember = readMemberIdentity(dataDir);
     return storedMember !== undefined && (storedMember.hasRun || hasActiveLog(nodeDir));
   }
 

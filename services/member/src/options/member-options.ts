@@ -17,7 +17,7 @@ import { checkGatewaySettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gatew
 import type { RequestedRole } from "@quorate/lifecycle";
 import { checkNodeSettings, checkStartSettings, requestedRoleOf } from "@quorate/raft-node";
 import { encryptsPlainUrls, reachableUrls } from "@quorate/broker";
-import { hasData, storedCluster, etcdDefaultDirectory } from "@quorate/member-directory";
+import { hasMemberData, storedCluster, etcdDefaultDirectory } from "@quorate/member-directory";
 import { withoutClientVariables } from "./client-variables";
 import { readConfigFile } from "./config-file";
 import { discoverInitialCluster } from "./dns-discovery";
@@ -58,7 +58,7 @@ const parseOptionValues = defineOptions({
       );
     pushAll(problems, checkNodeSettings(options));
     pushAll(problems, checkPeerTls(options));
-    pushAll(problems, checkInitialMembers(options, hasData(options)));
+    pushAll(problems, checkInitialMembers(options, hasMemberData(options)));
     // The broker would refuse a peer URL with a user and password as a route, and would log that URL, including the password.
     if (natsUrl === undefined && initialPeerUrls(options)?.some((url) => /^https?:.*:.*@/.test(url)))
       problems.push("this member's peer URL can't have a user and a password");
@@ -244,7 +244,7 @@ function resolveOptions(
   const hasToken = Boolean(valueOf("initial-cluster-token") || env["QUORATE_INITIAL_CLUSTER_TOKEN"]);
   const translatedFlags = parseEtcdFlags(flags, {
     switches: SWITCHES,
-    hasData: hasData({ name: name || MEMBER_OPTIONS.name.default, dataDir: dataDir || undefined }),
+    hasData: hasMemberData({ name: name || MEMBER_OPTIONS.name.default, dataDir: dataDir || undefined }),
   });
   const parsedOptions = parseOptionValues([...translatedFlags.args, ...otherArgs], env);
   const options = {
@@ -262,7 +262,7 @@ function resolveOptions(
     options: {
       ...options,
       initialAdvertisePeerUrls:
-        (hasData(options) ? undefined : initialPeerUrls(options)) ??
+        (hasMemberData(options) ? undefined : initialPeerUrls(options)) ??
         options.initialAdvertisePeerUrls ??
         reachableUrls(options.listenPeerUrls),
       advertiseClientUrls: options.advertiseClientUrls ?? reachableUrls(options.listenClientUrls),
@@ -281,7 +281,7 @@ function resolveOptions(
 /** Looks up the initial members in DNS, if `--discovery-srv` is given and the member has no data yet. */
 function discoveredInitialMembers(options: ReturnType<typeof parseOptionValues>): string | undefined {
   const { name, discoverySrv: domain, discoverySrvName: service } = options;
-  if (domain === undefined || hasData(options)) return undefined;
+  if (domain === undefined || hasMemberData(options)) return undefined;
   const advertisedPeerUrls = options.initialAdvertisePeerUrls ?? reachableUrls(options.listenPeerUrls);
   return discoverInitialCluster({ domain, service, name, advertisedPeerUrls });
 }

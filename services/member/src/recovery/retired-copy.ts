@@ -1,6 +1,6 @@
 import { invariant, decodeUtf8, utf8 } from "@quorate/base";
 import { ACTIVE_RECORD, type SurveyedCopy, type OwnData, type MemberRecord } from "@quorate/lifecycle";
-import { FORMAT_1_RETIREMENT_SCHEMA, LINEAGE, retirementOf } from "@quorate/member-directory";
+import { FORMAT_1_RETIREMENT_SCHEMA, LINEAGE_SCHEMA, retirementOf } from "@quorate/member-directory";
 import { jsonWithIds } from "@quorate/storage";
 import * as z from "zod";
 
@@ -20,7 +20,7 @@ export const RETIRED_COPY = "retired-copy";
 const LOG_POSITION = z.object({ term: z.int(), index: z.int() });
 /** The schema of a member's response about its retired data (data that are barred from voting). `retirement` uses the field names of version 0.4.0, so that members and commands of that version can read it. */
 const RETIRED_COPY_RESPONSE = z.object({
-  lineage: LINEAGE.optional(),
+  lineage: LINEAGE_SCHEMA.optional(),
   retirement: FORMAT_1_RETIREMENT_SCHEMA,
   last: LOG_POSITION,
   committed: LOG_POSITION,

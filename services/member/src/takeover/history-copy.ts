@@ -74,7 +74,7 @@ export class UnusableCopyError extends Error {
  * How many bytes of etcd's history one step copies, which takes a few milliseconds. A step may exceed this,
  * because a revision is never split.
  */
-export const STEP_BYTES = 512 * 1024;
+export const COPY_STEP_BYTES = 512 * 1024;
 /** The bytes that are added to each row's size, to account for the fixed cost of handling a row. */
 export const ROW_OVERHEAD_BYTES = 128;
 const COMPACTION_ROWS_PER_STEP = 2000;
@@ -155,7 +155,7 @@ export class HistoryCopy {
       const startSubRevision = lastCopiedRow === undefined ? 0 : lastCopiedRow.sub + 1;
       if (store !== this.#lastReadStore) this.#onNewTransaction(store, startRevision);
       for (const row of store.history.changes(startRevision, startSubRevision)) {
-        if (bytes >= STEP_BYTES && row.main > lastCopiedRow!.main)
+        if (bytes >= COPY_STEP_BYTES && row.main > lastCopiedRow!.main)
           return { revision: lastCopiedRow!.main, share: store.history.fractionBefore(row.main) };
         const change = changeOf(row);
         if (change !== undefined) changes.push(change);

@@ -21,7 +21,7 @@ import type { MemberOptions } from "../options/member-options";
 import { EtcdDirectory, etcdPaths } from "./etcd-directory";
 import { requestEtcdHash } from "./etcd-hash";
 import {
-  STEP_BYTES,
+  COPY_STEP_BYTES,
   UnusableCopyError,
   type CopyProgress,
   type HistoryCopy,
@@ -73,7 +73,7 @@ export interface PrepareDependencies {
  * The maximum database size for which etcd's HashKV is requested by default. etcd commits no writes while it
  * hashes, which takes about a quarter of a second at this size.
  */
-export const HASHED_BYTES_MAX = 256 * 1024 * 1024;
+export const HASHKV_DATABASE_BYTES_MAX = 256 * 1024 * 1024;
 /** How often the command copies etcd's new writes, while it waits for etcd to stop. */
 const FOLLOW_INTERVAL_MS = 1000;
 const FREE_SPACE_CHECK_INTERVAL_MS = 200;
@@ -289,7 +289,7 @@ class Preparation {
   async #catchUpInRounds(): Promise<void> {
     for (let round = 0, previousRoundBytes = Infinity; round < CATCH_UP_ROUNDS_MAX; round += 1) {
       const bytes = await this.#runCatchUpRound();
-      if (bytes < STEP_BYTES || bytes > previousRoundBytes / 2) return;
+      if (bytes < COPY_STEP_BYTES || bytes > previousRoundBytes / 2) return;
       previousRoundBytes = bytes;
     }
   }
@@ -336,7 +336,7 @@ class Preparation {
     const { revision } = this.#copy.progress;
     let hashSkipReason: string | undefined;
     if (!(await isEtcdRunning(databasePath))) hashSkipReason = "etcd doesn't run";
-    else if (!settings.forcesHashCheck && statSync(databasePath).size > HASHED_BYTES_MAX)
+    else if (!settings.forcesHashCheck && statSync(databasePath).size > HASHKV_DATABASE_BYTES_MAX)
       hashSkipReason =
         "etcd would hold back writes while it hashes this much. --hash-kv asks it all the same";
     const etcdHash =

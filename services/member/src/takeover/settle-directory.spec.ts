@@ -15,8 +15,8 @@ import { join } from "node:path";
 import {
   writeRecord,
   ensureDirectoryId,
-  readMember,
-  writeMember,
+  readMemberIdentity,
+  writeMemberIdentity,
   memberDirectory,
 } from "@quorate/member-directory";
 import { continueCluster } from "@quorate/raft-node";
@@ -65,7 +65,7 @@ describe("a data directory at the start of a member", () => {
     const warn = (text: string, facts?: object): void => void warnings.push(text + JSON.stringify(facts));
     await settleDirectory({ directory, initialClusterState, forceNewCluster: false }, { logger: { warn } });
     const dataDir = memberDirectory({ name: "m1", dataDir: directory });
-    if (readMember(dataDir) !== undefined) return labelIn(dataDir);
+    if (readMemberIdentity(dataDir) !== undefined) return labelIn(dataDir);
     return dataDir === directory ? "no data" : "takeover";
   }
 
@@ -82,7 +82,7 @@ describe("a data directory at the start of a member", () => {
   async function writeData(dataDir: string, label: string, memberId = 1n): Promise<void> {
     mkdirSync(join(dataDir, "member", "raft"), { recursive: true });
     writeFileSync(join(dataDir, "member", "raft", "label"), label);
-    await writeMember(dataDir, { ...IDENTITY, memberId });
+    await writeMemberIdentity(dataDir, { ...IDENTITY, memberId });
   }
 
   function beginTakeover(acceptor: Acceptor): void {
@@ -153,20 +153,20 @@ describe("a data directory at the start of a member", () => {
     it("serves a member/ of `quorate restore` under its own ids", async () => {
       await replaceByQuorate();
       expect(await start()).toBe("restored by Quorate");
-      expect(readMember(directory)).toMatchObject({
+      expect(readMemberIdentity(directory)).toMatchObject({
         cluster: "other",
         clusterId: 8n,
         memberId: 9n,
         hasRun: true,
       });
-      expect(readMember(at("former-1"))?.cluster).toBe("c");
+      expect(readMemberIdentity(at("former-1"))?.cluster).toBe("c");
     });
 
     it.each(["removed", "emptied"])("has no data when member/ was %s", async (how) => {
       remove("member");
       if (how === "emptied") mkdirSync(at("member"));
       expect(await start()).toBe("no data");
-      expect(readMember(at("former-1"))?.cluster).toBe("c");
+      expect(readMemberIdentity(at("former-1"))?.cluster).toBe("c");
     });
 
     it("stays as it is if the new member/ is not whole", async () => {

@@ -12,8 +12,8 @@ import {
   moveInto,
   StoredMemberError,
   MEMBER_FILE,
-  readMember,
-  writeMember,
+  readMemberIdentity,
+  writeMemberIdentity,
   hasTakenOver,
   TAKEOVER_SUBDIRECTORY,
   isEtcdDirectory,
@@ -81,8 +81,8 @@ export async function settleDirectory(
         "and wal into the directory member of a new directory, and start etcd there. Otherwise delete snap and wal",
       { snap: join(memberDir, "snap"), wal: options.walDir ?? join(memberDir, "wal") },
     );
-  if (hasActiveLog(memberDir) && readMember(directory) === undefined)
-    await writeMember(directory, await readIdentityFromData(memberDir));
+  if (hasActiveLog(memberDir) && readMemberIdentity(directory) === undefined)
+    await writeMemberIdentity(directory, await readIdentityFromData(memberDir));
 }
 
 /**
@@ -132,7 +132,7 @@ async function quarantineFormerData(
     return;
   }
   // If the identities match, `member.json` is not outdated. Only the anchor file (term, vote and log end) then belongs to another member, and a later step of the start reports that.
-  const storedIdentity = readMember(directory)!;
+  const storedIdentity = readMemberIdentity(directory)!;
   if (newIdentity?.memberId === storedIdentity.memberId && newIdentity.clusterId === storedIdentity.clusterId)
     return;
   // If `member/` holds etcd's data, the directory `broker` is quarantined too. It is not needed here any more, because a takeover keeps the broker's files in Quorate's subdirectory.
@@ -148,7 +148,7 @@ async function quarantineFormerData(
  */
 function quarantineCorruptIdentity(directory: string, { logger }: Dependencies): void {
   try {
-    readMember(directory);
+    readMemberIdentity(directory);
   } catch (error) {
     if (error instanceof StorageFormatError) throw error; // a newer build wrote it
     const quarantinePath = nextQuarantinePath(directory);

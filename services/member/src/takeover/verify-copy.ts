@@ -2,7 +2,7 @@ import { crc32c, utf8 } from "@quorate/base";
 import type { EtcdChange } from "@quorate/etcd-data";
 import { hashOfVersion } from "@quorate/state-machine";
 import { changeOf } from "./etcd-store";
-import { ROW_OVERHEAD_BYTES, STEP_BYTES, UnusableCopyError, type HistoryCopy } from "./history-copy";
+import { ROW_OVERHEAD_BYTES, COPY_STEP_BYTES, UnusableCopyError, type HistoryCopy } from "./history-copy";
 
 /** The response of etcd's HashKV. */
 export interface EtcdHash {
@@ -35,7 +35,7 @@ export async function verifyCopy(
     fraction = database.read(({ history }) => {
       for (const row of history.changes(nextRevision.main, nextRevision.sub)) {
         if (row.main > revision) break;
-        if (bytes >= STEP_BYTES) return Math.min(history.fractionBefore(row.main), 0.999);
+        if (bytes >= COPY_STEP_BYTES) return Math.min(history.fractionBefore(row.main), 0.999);
         rows.push(row);
         bytes += row.row.value.length + ROW_OVERHEAD_BYTES;
         nextRevision = { main: row.main, sub: row.sub + 1 };

@@ -9,7 +9,7 @@ import type { Copy } from "@quorate/lineage";
  * @param overview `undefined` for etcd. `mayHaveLongerLog` is then set, because the end of the log is
  *   unknown.
  */
-export function runningCopy(
+export function describeRunningCopy(
   { memberId, clusterId, term, raftIndex }: MemberStatus,
   overview: Overview | undefined,
 ): Copy & { readonly mayHaveLongerLog: boolean } {

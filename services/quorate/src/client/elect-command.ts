@@ -9,7 +9,7 @@ import { requireReachable } from "../connection/retries";
 import { interruptible } from "../terminal/interruption";
 import { parseOutputFormat, type OutputFormat } from "../output/output-format";
 import { holdUntilLost, printKeys } from "./lock-command";
-import { wholeNumber } from "../terminal/whole-number";
+import { parseWholeNumber } from "../terminal/whole-number";
 
 interface ElectFlags extends OutputFlags {
   readonly listen?: boolean;
@@ -26,7 +26,7 @@ export function electCommand(): Command {
     .option("--ttl <seconds>", "time until another leader is elected if this process crashes", "10")
     .action(async (electionName: Uint8Array, value: Uint8Array | undefined, flags: ElectFlags) => {
       const format = parseOutputFormat(flags.writeOut);
-      const ttlSeconds = wholeNumber("--ttl", flags.ttl, { min: -Infinity });
+      const ttlSeconds = parseWholeNumber("--ttl", flags.ttl, { min: -Infinity });
       if ((value === undefined) !== (flags.listen === true)) {
         throw usageError("elect takes either a value to campaign with, or --listen.");
       }

@@ -4,7 +4,7 @@ import { usageError } from "../terminal/command-error";
 import { argToBytes } from "../terminal/arg-bytes";
 import { type OutputFlags, clusterCommand } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
-import { differenceOptions, differencesJson, type DifferenceFlags } from "../output/differences";
+import { addDifferenceOptions, differencesJson, type DifferenceFlags } from "../output/differences";
 import { keyValueFields } from "../output/kv-fields";
 import { keyValueJson } from "../output/kv-json";
 import {
@@ -17,8 +17,8 @@ import {
   type OutputFormat,
 } from "../output/output-format";
 import { periodText, timeCell, timeJson } from "../output/revision-times";
-import { hexOption, resultEscaper, wantsHex, type HexFlags } from "../output/simple-text";
-import { wholeNumber } from "../terminal/whole-number";
+import { addHexOption, resultEscaper, wantsHex, type HexFlags } from "../output/simple-text";
+import { parseWholeNumber } from "../terminal/whole-number";
 import { versionViews, type VersionView } from "./version-views";
 
 interface HistoryFlags extends OutputFlags, HexFlags, DifferenceFlags {
@@ -27,7 +27,7 @@ interface HistoryFlags extends OutputFlags, HexFlags, DifferenceFlags {
 }
 
 export function historyCommand(): Command {
-  return differenceOptions(hexOption(clusterCommand("history")))
+  return addDifferenceOptions(addHexOption(clusterCommand("history")))
     .description(
       "print the versions of a key that are still kept, newest first, with their times and differences",
     )
@@ -36,7 +36,7 @@ export function historyCommand(): Command {
     .option("--full", "print each whole value, in place of the differences; a Kubernetes object as YAML")
     .action(async (key: Uint8Array, flags: HistoryFlags) => {
       const format = parseOutputFormat(flags.writeOut);
-      const limit = flags.limit === undefined ? undefined : wholeNumber("--limit", flags.limit);
+      const limit = flags.limit === undefined ? undefined : parseWholeNumber("--limit", flags.limit);
       if (limit === 0) throw usageError("--limit must be at least 1.");
       const history = await withClient(flags, (client) => client.history(key, { times: true, limit }));
       // Scripts parse the simple format, so its lines must keep a stable form when standard output isn't a

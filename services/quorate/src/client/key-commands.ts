@@ -5,9 +5,9 @@ import {
   clusterCommand,
   consistencyOption,
   exactOption,
-  keyOptions,
+  addKeyRangeOptions,
   type OutputFlags,
-  rangeArguments,
+  addRangeArguments,
 } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { renderDelete, renderPut, renderRange, renderTransaction } from "../output/kv-output";
@@ -23,10 +23,10 @@ import {
   type DeleteFlags,
   type GetFlags,
 } from "./range-flags";
-import { hexOption, resultEscaper, valueLines, type HexFlags } from "../output/simple-text";
-import { readTransaction, readValue } from "./standard-input";
+import { addHexOption, resultEscaper, valueLines, type HexFlags } from "../output/simple-text";
+import { readTransactionFromStdin, readValueFromStdin } from "./standard-input";
 import { parseTransaction } from "./txn-text";
-import { wholeNumber } from "../terminal/whole-number";
+import { parseWholeNumber } from "../terminal/whole-number";
 
 interface KvFlags extends OutputFlags, HexFlags {
   readonly prevKv?: boolean;
@@ -46,7 +46,7 @@ interface TxnFlags extends KvFlags {
 const EXIT_CONDITIONS_FAILED = 3;
 
 export function putCommand(dialect: Dialect): Command {
-  return hexOption(clusterCommand("put"))
+  return addHexOption(clusterCommand("put"))
     .description("write a key; without a value, read it from standard input")
     .argument("<key>", "", argToBytes)
     .argument("[value]", "", argToBytes)
@@ -59,7 +59,7 @@ export function putCommand(dialect: Dialect): Command {
     .option("--ignore-lease", "keep the lease of the key; only its value changes")
     .action(async (key: Uint8Array, value: Uint8Array | undefined, flags: PutFlags & KvFlags) => {
       const options = putOptions(flags, value);
-      const valueToWrite = flags.ignoreValue === true ? "" : (value ?? (await readValue()));
+      const valueToWrite = flags.ignoreValue === true ? "" : (value ?? (await readValueFromStdin()));
       await printCall(
         flags,
         (client, callOptions) =>
@@ -76,7 +76,7 @@ export function putCommand(dialect: Dialect): Command {
 }
 
 export function getCommand(dialect: Dialect): Command {
-  return rangeArguments(hexOption(clusterCommand("get")), keyOptions)
+  return addRangeArguments(addHexOption(clusterCommand("get")), addKeyRangeOptions)
     .addOption(exactOption().hideHelp(dialect === "etcdctl"))
     .description("read a key or a range of keys")
     .option("--rev <revision>", "read the state at this revision")
@@ -119,10 +119,10 @@ export function getCommand(dialect: Dialect): Command {
 }
 
 export function delCommand(dialect: Dialect): Command {
-  const command = hexOption(clusterCommand("del"))
+  const command = addHexOption(clusterCommand("del"))
     .argument(dialect === "quorate" ? "[key]" : "<key>", "", argToBytes)
     .argument("[range-end]", "", argToBytes);
-  keyOptions(command).option("--range", "all keys from <key> up to, but without, <range-end>");
+  addKeyRangeOptions(command).option("--range", "all keys from <key> up to, but without, <range-end>");
   if (dialect === "quorate") command.addOption(exactOption()).option("--all", "every key of the store");
   return command
     .description("delete a key or a range of keys")
@@ -143,7 +143,7 @@ export function delCommand(dialect: Dialect): Command {
 }
 
 export function txnCommand(dialect: Dialect, render: typeof renderTransaction = renderTransaction): Command {
-  return hexOption(clusterCommand("txn"))
+  return addHexOption(clusterCommand("txn"))
     .description(
       "run a transaction from standard input: conditions, operations if they hold, operations if not; an empty line after each part",
     )
@@ -155,7 +155,7 @@ export function txnCommand(dialect: Dialect, render: typeof renderTransaction = 
       ),
     )
     .action(async (flags: TxnFlags) => {
-      const transactionText = await readTransaction(flags.interactive ?? false);
+      const transactionText = await readTransactionFromStdin(flags.interactive ?? false);
       const parseRules = { dialect, elseOnly: flags.elseOnly ?? false };
       // The transaction is parsed twice. This first pass validates the text, and collects the keys whose
       // leases must be kept.
@@ -188,7 +188,7 @@ export function compactCommand(): Command {
     .argument("<revision>")
     .option("--physical", "wait until a member has also freed the space")
     .action(async (revisionText: string, flags: OutputFlags & { readonly physical?: boolean }) => {
-      const revision = wholeNumber("revision", revisionText);
+      const revision = parseWholeNumber("revision", revisionText);
       await withClient(flags, (client) => client.compact(revision, { physical: flags.physical ?? false }));
       process.stdout.write(`compacted revision ${revision}\n`);
     });

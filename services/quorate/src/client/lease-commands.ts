@@ -3,7 +3,7 @@ import { Command } from "commander";
 import { clusterCommand, parseLeaseId, type OutputFlags } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import {
-  leaseText,
+  formatLeaseId,
   renderGrant,
   renderLeases,
   renderRenewal,
@@ -13,7 +13,7 @@ import { renderDone } from "../output/kv-output";
 import { parseOutputFormat } from "../output/output-format";
 import { printCall, withHeader, withKnownFormat } from "../connection/printed-call";
 import { RelayedError } from "../terminal/command-error";
-import { wholeNumber } from "../terminal/whole-number";
+import { parseWholeNumber } from "../terminal/whole-number";
 import { retryUntilDeadline } from "../connection/retries";
 import type { Dialect } from "./dialect";
 
@@ -33,7 +33,7 @@ function grantCommand(): Command {
     .description("grant a lease; it expires unless it is renewed")
     .argument("<ttl>", "seconds")
     .action((ttlText: string, flags: OutputFlags) => {
-      const seconds = wholeNumber("TTL", ttlText, { min: -Infinity });
+      const seconds = parseWholeNumber("TTL", ttlText, { min: -Infinity });
       return printCall(flags, (client, options) => client.grantLease(seconds, options), renderGrant);
     });
 }
@@ -47,7 +47,7 @@ function revokeCommand(dialect: Dialect): Command {
       await printCall(
         { ...withKnownFormat(flags), changesSharedLeases: dialect === "etcdctl" },
         (client, options) => client.revokeLease(id, options),
-        (_result, format, header) => renderDone(`lease ${leaseText(id)} revoked`, format, header),
+        (_result, format, header) => renderDone(`lease ${formatLeaseId(id)} revoked`, format, header),
       );
     });
 }
@@ -78,7 +78,7 @@ function keepAliveCommand(dialect: Dialect): Command {
           if (flags.once === true) throw new RelayedError("etcdserver: requested lease not found");
           const isMachineReadable = format === "json" || format === "fields";
           process[isMachineReadable ? "stderr" : "stdout"].write(
-            `lease ${leaseText(id)} expired or revoked.\n`,
+            `lease ${formatLeaseId(id)} expired or revoked.\n`,
           );
         },
       );

@@ -7,12 +7,12 @@ import { argToBytes } from "../terminal/arg-bytes";
 import { clusterCommand, type OutputFlags } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import type { Dialect } from "./dialect";
-import { runCommand } from "./run-command";
+import { runCommandUnderLock } from "./run-command";
 import { interruptible } from "../terminal/interruption";
 import { renderRange } from "../output/kv-output";
 import { parseOutputFormat, type OutputFormat } from "../output/output-format";
 import { resultEscaper } from "../output/simple-text";
-import { wholeNumber } from "../terminal/whole-number";
+import { parseWholeNumber } from "../terminal/whole-number";
 
 interface LockFlags extends OutputFlags {
   readonly ttl: string;
@@ -33,7 +33,7 @@ export function lockCommand(dialect: Dialect): Command {
       if (dialect === "quorate" && command.length === 0 && process.argv.at(-1) === "--")
         throw usageError("The command after -- is missing. To hold the lock until Ctrl-C, leave -- out.");
       const format = parseOutputFormat(flags.writeOut);
-      const ttlSeconds = wholeNumber("--ttl", flags.ttl, { min: -Infinity });
+      const ttlSeconds = parseWholeNumber("--ttl", flags.ttl, { min: -Infinity });
       process.exitCode = await withClient({ ...flags, followsQuorum: true }, (client) =>
         interruptible(async (signal) => {
           await using lock = await client.mutex(lockName, { ttlSeconds }).lock({ signal });
@@ -81,5 +81,5 @@ function runUnderLock(
     ETCD_LOCK_REV: `${lock.revision}`,
     QUORATE_FENCING_TOKEN: `${lock.fencingToken}`,
   };
-  return runCommand(command, lock, { environment, awaitsBackground: dialect === "quorate" });
+  return runCommandUnderLock(command, lock, { environment, awaitsBackground: dialect === "quorate" });
 }

@@ -11,7 +11,7 @@ import {
 } from "@quorate/client";
 import { ToolExit, usageError } from "../terminal/command-error";
 import { shellQuote } from "../terminal/command-name";
-import { wholeNumber } from "../terminal/whole-number";
+import { parseWholeNumber } from "../terminal/whole-number";
 import { bytesToArg } from "../terminal/arg-bytes";
 import type { Dialect } from "./dialect";
 
@@ -174,7 +174,7 @@ export function rangeOptions(flags: GetFlags, dialect: Dialect = "quorate"): Ran
  * @throws {CommandError} The value isn't an integer of at least `min`.
  */
 export function parseNonZeroFlag(flag: string, text: string | undefined, min = 0): number | undefined {
-  return text === undefined ? undefined : wholeNumber(flag, text, { min }) || undefined;
+  return text === undefined ? undefined : parseWholeNumber(flag, text, { min }) || undefined;
 }
 
 function parseSortOrder(text: string | undefined): RangeOptions["order"] {

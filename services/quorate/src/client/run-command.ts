@@ -32,7 +32,7 @@ export interface RunOptions {
  * @returns The exit code, or 128 plus the number of the signal that killed the command.
  * @throws {CommandError} The command can't be started, or was terminated because the lock was lost.
  */
-export async function runCommand(
+export async function runCommandUnderLock(
   [program, ...args]: readonly [string, ...string[]],
   lock: Lock,
   { environment, awaitsBackground }: RunOptions,

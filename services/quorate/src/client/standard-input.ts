@@ -26,7 +26,7 @@ const LINE_OVERHEAD_BYTES = 64;
  * @throws {CommandError} The input is empty. That usually comes from an unset variable or a failed command,
  *   and would erase the value.
  */
-export async function readValue(): Promise<Uint8Array> {
+export async function readValueFromStdin(): Promise<Uint8Array> {
   const value = await readSmallStream(process.stdin, VALUE_BYTES_MAX).catch(rethrowInputError);
   if (value.length > 0) return value;
   throw usageError(
@@ -40,7 +40,7 @@ export async function readValue(): Promise<Uint8Array> {
  *
  * @param isInteractive Prints the title of each block before it is read.
  */
-export async function readTransaction(isInteractive: boolean): Promise<string> {
+export async function readTransactionFromStdin(isInteractive: boolean): Promise<string> {
   if (!isInteractive && !process.stdin.isTTY)
     return transactionText(await readSmallStream(process.stdin, TXN_TEXT_BYTES_MAX).catch(rethrowInputError));
   const lines: string[] = [];

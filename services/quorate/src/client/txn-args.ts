@@ -39,7 +39,7 @@ export function trimGoSpace(line: string): string {
  *
  * @throws {CommandError} A quote is not closed, or an escape is unknown.
  */
-export function splitLine(line: string): string[] {
+export function splitTxnLine(line: string): string[] {
   return (line.match(ARG_PATTERN) ?? []).map(unquote);
 }
 

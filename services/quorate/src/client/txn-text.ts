@@ -23,8 +23,8 @@ import {
   type DeleteFlags,
   type GetFlags,
 } from "./range-flags";
-import { trimGoSpace, unquote, splitLine } from "./txn-args";
-import { wholeNumber } from "../terminal/whole-number";
+import { trimGoSpace, unquote, splitTxnLine } from "./txn-args";
+import { parseWholeNumber } from "../terminal/whole-number";
 
 /** The options for parsing the text of a transaction. */
 export interface TransactionRules {
@@ -88,7 +88,7 @@ export function parseTransaction(
     otherwise: parseLines(failureLines, (line) => parseOperation(line, rules)),
   };
   const elseOnlyWriteLine =
-    successLines.length === 0 ? failureLines.find((line) => splitLine(line)[0] !== "get") : undefined;
+    successLines.length === 0 ? failureLines.find((line) => splitTxnLine(line)[0] !== "get") : undefined;
   if (elseOnlyWriteLine !== undefined && rules.dialect === "quorate" && rules.elseOnly !== true)
     throw usageError(
       `txn: "${elseOnlyWriteLine}" follows two empty lines, so it would run only if a condition fails. Remove one of them, or add --else-only.`,
@@ -125,13 +125,13 @@ function parseCondition(line: string): Condition {
   switch (comparedField.toLowerCase()) {
     case "ver":
     case "version":
-      return compare.version(key, operator, wholeNumber("The value", value, { min: -Infinity }));
+      return compare.version(key, operator, parseWholeNumber("The value", value, { min: -Infinity }));
     case "c":
     case "create":
-      return compare.createRevision(key, operator, wholeNumber("The value", value, { min: -Infinity }));
+      return compare.createRevision(key, operator, parseWholeNumber("The value", value, { min: -Infinity }));
     case "m":
     case "mod":
-      return compare.modRevision(key, operator, wholeNumber("The value", value, { min: -Infinity }));
+      return compare.modRevision(key, operator, parseWholeNumber("The value", value, { min: -Infinity }));
     case "val":
     case "value":
       return compare.value(key, operator, argToBytes(value));
@@ -187,7 +187,7 @@ const QUORATE_ONLY_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
 ]);
 
 function parseOperation(line: string, { dialect, keepsLease }: TransactionRules): Operation {
-  const [operationName = "", ...args] = splitLine(line);
+  const [operationName = "", ...args] = splitTxnLine(line);
   const etcdctlFlags = OPERATION_FLAGS.get(operationName);
   if (etcdctlFlags === undefined) throw usageError("It does not begin with put, get or del.");
   const allowedFlags = [...etcdctlFlags, ...((dialect === "quorate" && QUORATE_ONLY_FLAGS.get(operationName)) || [])];

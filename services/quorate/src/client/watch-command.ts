@@ -3,10 +3,10 @@ import { Command } from "commander";
 import { CommandError, usageError } from "../terminal/command-error";
 import {
   type OutputFlags,
-  rangeArguments,
+  addRangeArguments,
   clusterCommand,
   exactOption,
-  keyOptions,
+  addKeyRangeOptions,
 } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { requireReachable } from "../connection/retries";
@@ -23,7 +23,7 @@ import {
   type OutputFormat,
 } from "../output/output-format";
 import { keyRange, refusePrefixAsKey, parseNonZeroFlag, type KeyFlags } from "./range-flags";
-import { hexOption, resultEscaper, type HexFlags } from "../output/simple-text";
+import { addHexOption, resultEscaper, type HexFlags } from "../output/simple-text";
 
 export interface WatchFlags extends OutputFlags, KeyFlags, HexFlags {
   readonly rev?: string;
@@ -31,7 +31,7 @@ export interface WatchFlags extends OutputFlags, KeyFlags, HexFlags {
 }
 
 export function watchCommand(): Command {
-  return hexOption(rangeArguments(clusterCommand("watch"), keyOptions))
+  return addHexOption(addRangeArguments(clusterCommand("watch"), addKeyRangeOptions))
     .description("print changes of a key or a range of keys as they happen, until Ctrl-C")
     .option("--rev <revision>", "start at this revision")
     .option("--prev-kv", "also print the key and value before each change")

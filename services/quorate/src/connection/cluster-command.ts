@@ -2,7 +2,7 @@ import { parseHexId } from "@quorate/base";
 import { Command, Option } from "commander";
 import { usageError } from "../terminal/command-error";
 import { argToBytes } from "../terminal/arg-bytes";
-import { endpointOptions } from "../endpoints/endpoint-flags";
+import { addEndpointOptions } from "../endpoints/endpoint-flags";
 import type { ConnectionFlags } from "./cluster-address";
 
 export interface OutputFlags extends ConnectionFlags {
@@ -14,7 +14,7 @@ export interface OutputFlags extends ConnectionFlags {
  * such commands have.
  */
 export function clusterCommand(name: string): Command {
-  return brokerOptions(endpointOptions(new Command(name)))
+  return addBrokerOptions(addEndpointOptions(new Command(name)))
     .option(
       "--user <name[:password]>",
       "user of the cluster; the password is asked for if it is missing (env ETCDCTL_USER)",
@@ -23,7 +23,7 @@ export function clusterCommand(name: string): Command {
 }
 
 /** Adds the flags of a command that reaches the cluster through a broker. */
-export function brokerOptions(command: Command): Command {
+export function addBrokerOptions(command: Command): Command {
   return command
     .option("--nats-url <url>", "addresses of the cluster's brokers, with commas (env QUORATE_NATS_URL)")
     .option("--cluster <name>", "name of the cluster (env QUORATE_CLUSTER)")
@@ -58,7 +58,7 @@ export function exactOption(): Option {
 }
 
 /** Adds the flags that select a range of keys. */
-export function keyOptions(command: Command): Command {
+export function addKeyRangeOptions(command: Command): Command {
   return addPrefixAndFromKeyFlags(command).option(
     "--range-end <key>",
     "up to, but without, this key",
@@ -67,7 +67,7 @@ export function keyOptions(command: Command): Command {
 }
 
 /** Adds the arguments `<key>` and `[range-end]`, and the flags that can replace the range end. */
-export function rangeArguments(command: Command, addRangeFlags = addPrefixAndFromKeyFlags): Command {
+export function addRangeArguments(command: Command, addRangeFlags = addPrefixAndFromKeyFlags): Command {
   return addRangeFlags(command.argument("<key>", "", argToBytes).argument("[range-end]", "", argToBytes));
 }
 

@@ -21,7 +21,7 @@ import { flagOf } from "../terminal/command-name";
 import type { ClusterAddress, ConnectionFlags } from "./cluster-address";
 import { DATA_DIR_DEFAULT, readClusterFile, serviceCredentialsPath, type ClusterFile } from "./cluster-file";
 import { adminDirectory, readableMember, type AdminDirectory, type InstalledMember } from "./installation";
-import { clusterAt, isListening, localCluster, type DiscoveredCluster } from "./local-cluster";
+import { findClusterNameAt, isBrokerListening, discoverLocalCluster, type DiscoveredCluster } from "./local-cluster";
 
 const DEFAULT_TIMEOUT_SECONDS = 5;
 
@@ -130,7 +130,7 @@ export async function resolveClusterAddress(
  * Returns true if flags, variables, an installation or a running development cluster determine which brokers
  * to use. Otherwise a command would try any broker on this machine.
  */
-export function choosesCluster(flags: ConnectionFlags): boolean {
+export function hasExplicitCluster(flags: ConnectionFlags): boolean {
   const { natsUrl, dataDir } = { ...brokerFlagsFromEnv(process.env), ...flags };
   return (natsUrl ?? dataDir ?? findInstallation(flags)) !== undefined || isDevClusterRunningHere();
 }
@@ -150,7 +150,7 @@ async function installationLogin(
 ): Promise<ConnectionFlags | undefined> {
   if (installation === undefined || "login" in installation) return installation?.login;
   const login = memberLogin(installation.dataDir, brokerUser);
-  return login && (await isListening(login.natsUrl)) ? login : undefined;
+  return login && (await isBrokerListening(login.natsUrl)) ? login : undefined;
 }
 
 /** Returns the path of the secret with which a broker user logs in to a development cluster. Only the backup user needs a secret there, because it reads the members' state. */
@@ -164,8 +164,8 @@ async function discoverCluster(
   devCluster: ClusterFile | undefined,
 ): Promise<DiscoveredCluster> {
   const { natsUrl: servers = devCluster?.natsUrl, cluster = devCluster?.cluster } = flags;
-  if (servers === undefined) return await localCluster(cluster, flags);
-  return { servers, cluster: cluster ?? (await clusterAt(servers, flags)) };
+  if (servers === undefined) return await discoverLocalCluster(cluster, flags);
+  return { servers, cluster: cluster ?? (await findClusterNameAt(servers, flags)) };
 }
 
 /**

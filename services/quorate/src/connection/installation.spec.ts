@@ -2,7 +2,7 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { writeCluster } from "../admin/init/init-command";
-import { dropInPath } from "../installation/layout";
+import { systemdDropInPath } from "../installation/layout";
 import { findInstallation } from "./cluster-resolver";
 import { installedMember } from "./installation";
 
@@ -19,8 +19,8 @@ describe("the member that install.sh has set up", () => {
     expect(installedMember(root)).toBeUndefined();
     const files = join(root, "cluster/machines/m2");
     cpSync(files, join(root, "etc/quorate/shop"), { recursive: true });
-    cpSync(join(files, "member.conf"), join(root, dropInPath("quorate")));
-    cpSync(join(files, "backup-agent.conf"), join(root, dropInPath("backup-agent@m2")));
+    cpSync(join(files, "member.conf"), join(root, systemdDropInPath("quorate")));
+    cpSync(join(files, "backup-agent.conf"), join(root, systemdDropInPath("backup-agent@m2")));
     expect(installedMember(root)).toMatchObject({
       ...{ unit: "quorate", cluster: "shop", name: "m2" },
       members: "m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380",

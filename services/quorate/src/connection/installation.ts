@@ -11,7 +11,7 @@ import type { KnownBackups } from "@quorate/raft-node";
 import { AdminFiles } from "../installation/admin-files";
 import {
   DATA_DIRECTORY,
-  dropInPath,
+  systemdDropInPath,
   LOCAL_BACKUPS_DIRECTORY,
   MEMBER_UNITS,
   PORTS,
@@ -64,7 +64,7 @@ export interface AdminDirectory {
  * @throws {CommandError} There is such a member, but this user may not read its settings.
  */
 export function installedMember(fileSystemRoot = "/"): InstalledMember | undefined {
-  const systemdUnit = MEMBER_UNITS.findLast((candidate) => existsSync(join(fileSystemRoot, dropInPath(candidate))));
+  const systemdUnit = MEMBER_UNITS.findLast((candidate) => existsSync(join(fileSystemRoot, systemdDropInPath(candidate))));
   const [generatedFile, ...overrideFiles] = systemdUnit === undefined ? [] : listEnvironmentFiles(fileSystemRoot, systemdUnit);
   if (systemdUnit === undefined || generatedFile === undefined) return undefined;
   const memberVariables = readEnvironmentFiles([generatedFile, ...overrideFiles]);
@@ -187,7 +187,7 @@ function toS3Settings(variables: Readonly<Record<string, string>>): S3Files {
 
 /** Returns the environment files that a systemd unit's drop-in lists. Later files override earlier files. */
 function listEnvironmentFiles(root: string, unit: string): string[] {
-  const lines = readSettingsText(join(root, dropInPath(unit))).matchAll(/^EnvironmentFile=-?(\/.*)$/gm);
+  const lines = readSettingsText(join(root, systemdDropInPath(unit))).matchAll(/^EnvironmentFile=-?(\/.*)$/gm);
   return [...lines].map(([, path]) => join(root, path!));
 }
 

@@ -1,5 +1,5 @@
 import { createServer, type AddressInfo, type Server } from "node:net";
-import { localCluster } from "./local-cluster";
+import { discoverLocalCluster } from "./local-cluster";
 
 const servers: Server[] = [];
 afterAll(() => {
@@ -18,15 +18,15 @@ async function brokerOf(cluster?: string): Promise<string> {
 describe("the cluster on this machine", () => {
   it("is the one that is wanted, or the development cluster", async () => {
     const [plain, dev, prod] = [await brokerOf(), await brokerOf("dev"), await brokerOf("prod")];
-    expect(await localCluster("prod", {}, [plain, prod])).toEqual({ cluster: "prod", servers: prod });
-    expect(await localCluster("other", {}, [plain, prod])).toEqual({ cluster: "other", servers: plain });
-    expect(await localCluster(undefined, {}, [prod, dev])).toEqual({ cluster: "dev", servers: dev });
-    expect(await localCluster(undefined, {}, [plain])).toEqual({ cluster: "dev", servers: plain });
+    expect(await discoverLocalCluster("prod", {}, [plain, prod])).toEqual({ cluster: "prod", servers: prod });
+    expect(await discoverLocalCluster("other", {}, [plain, prod])).toEqual({ cluster: "other", servers: plain });
+    expect(await discoverLocalCluster(undefined, {}, [prod, dev])).toEqual({ cluster: "dev", servers: dev });
+    expect(await discoverLocalCluster(undefined, {}, [plain])).toEqual({ cluster: "dev", servers: plain });
   });
 
   it("is missed at once if nothing listens", async () => {
     const url = await brokerOf();
     await new Promise((resolve) => void servers.pop()!.close(resolve));
-    await expect(localCluster(undefined, {}, [url])).rejects.toThrow("No cluster runs on this machine");
+    await expect(discoverLocalCluster(undefined, {}, [url])).rejects.toThrow("No cluster runs on this machine");
   });
 });

@@ -35,7 +35,7 @@ interface BrokerProbe {
  *   first of `urls`, because a standalone broker may have any name.
  * @throws {CommandError} No broker runs here, or brokers of several clusters do.
  */
-export async function localCluster(
+export async function discoverLocalCluster(
   requestedName: string | undefined,
   flags: ConnectionFlags,
   urls: readonly string[] = NATS_PORTS.map(localNatsUrl),
@@ -71,12 +71,12 @@ function describeTriedSources(): string {
   }
 }
 
-export async function isListening(url: string): Promise<boolean> {
+export async function isBrokerListening(url: string): Promise<boolean> {
   return (await probeBrokers([url])).length > 0;
 }
 
 /** Returns the name of the Quorate cluster that uses the brokers at `servers`. */
-export async function clusterAt(servers: string, flags: ConnectionFlags): Promise<string> {
+export async function findClusterNameAt(servers: string, flags: ConnectionFlags): Promise<string> {
   return await identifyCluster(await probeBrokers(servers.split(","), flags), flags);
 }
 

@@ -40,7 +40,7 @@ const REQUEST_CHARACTERS_MAX = 4096;
  * Returns the path of the supervisor's control socket. The socket is in `dataDir`, or in the temporary
  * directory if that path would be too long for a Unix socket.
  */
-export function controlPath(dataDir: string): string {
+export function controlSocketPath(dataDir: string): string {
   const path = join(dataDir, "control.sock");
   if (Buffer.byteLength(path) <= SOCKET_PATH_BYTES_MAX) return path;
   const digest = createHash("sha256").update(dataDir).digest("hex").slice(0, 16);

@@ -4,7 +4,7 @@ import { cronFault, parseAgentOptions } from "@quorate/backup-agent";
 import { hideCredentials, maxOf, messageOf } from "@quorate/base";
 import { CommandError, usageError } from "../terminal/command-error";
 import { readClusterFile } from "../connection/cluster-file";
-import { controlPath, isSupervisorRunning } from "./control";
+import { controlSocketPath, isSupervisorRunning } from "./control";
 import { NATS_PORTS } from "@quorate/member";
 import { openDataDirectory, readTopology } from "./data-directory";
 import { runDetached, reportStart } from "./detach";
@@ -48,7 +48,7 @@ export async function devCommand(flags: DevFlags): Promise<void> {
   const options = parseDevOptions(flags);
   checkSchedule(options.backups?.schedule);
   warnOfUnknownVariables();
-  if (await isSupervisorRunning(controlPath(options.dataDir))) {
+  if (await isSupervisorRunning(controlSocketPath(options.dataDir))) {
     throw new CommandError(
       `A development cluster already runs in ${options.dataDir}. Stop it with \`${devClusterCommand(options.dataDir, "dev stop")}\`, or use another --data-dir.`,
     );

@@ -6,7 +6,7 @@ import { EVENT_PREFIX_FORM, isEventPrefix } from "@quorate/protocol";
 import { usageError } from "../terminal/command-error";
 import { DATA_DIR_DEFAULT } from "../connection/cluster-file";
 import { parseNodeOptions } from "@quorate/raft-node";
-import { wholeNumber } from "../terminal/whole-number";
+import { parseWholeNumber } from "../terminal/whole-number";
 
 /** The flags of `quorate dev`, before they are parsed and validated. */
 export interface DevFlags {
@@ -149,12 +149,12 @@ export function parseDevOptions(flags: DevFlags): DevOptions {
     members:
       flags.members === undefined
         ? undefined
-        : wholeNumber("--members", flags.members, { min: 1, max: MEMBERS_MAX }),
+        : parseWholeNumber("--members", flags.members, { min: 1, max: MEMBERS_MAX }),
     clientUrls: parseClientUrls(flags),
     fanouts:
       flags.fanouts === undefined
         ? FANOUTS_DEFAULT
-        : wholeNumber("--fanouts", flags.fanouts, { min: 1, max: FANOUTS_MAX }),
+        : parseWholeNumber("--fanouts", flags.fanouts, { min: 1, max: FANOUTS_MAX }),
     eventSubjects: parseEventSubjects(flags),
     eventPrefixes: parseEventPrefixes(flags),
     dataDir: resolve(flags.dataDir ?? DATA_DIR_DEFAULT),
@@ -162,7 +162,7 @@ export function parseDevOptions(flags: DevFlags): DevOptions {
     brokerPort:
       flags.brokerPort === undefined
         ? undefined
-        : wholeNumber("--broker-port", flags.brokerPort, { min: 1, max: PORT_MAX }),
+        : parseWholeNumber("--broker-port", flags.brokerPort, { min: 1, max: PORT_MAX }),
     openBroker: flags.openBroker ?? false,
     cluster: flags.cluster,
     autoHeal: parseAutoHeal(flags),
@@ -259,7 +259,7 @@ function parseClientUrls(flags: DevFlags): string[] {
   const gatewayCount =
     flags.gateways === undefined
       ? undefined
-      : wholeNumber("--gateways", flags.gateways, { min: 1, max: GATEWAYS_MAX });
+      : parseWholeNumber("--gateways", flags.gateways, { min: 1, max: GATEWAYS_MAX });
   if (flags.clientUrls === undefined) {
     return Array.from(
       { length: gatewayCount ?? 1 },

@@ -5,7 +5,7 @@ import { resolveCredentials } from "../connection/credentials";
 import { devCommand } from "./dev-command";
 import { DATA_DIR_DEFAULT, readClusterFile } from "../connection/cluster-file";
 import type { DevFlags } from "./dev-options";
-import { type ControlRequest, requestSupervisor, controlPath, isSupervisorRunning } from "./control";
+import { type ControlRequest, requestSupervisor, controlSocketPath, isSupervisorRunning } from "./control";
 import { CommandError, RelayedError } from "../terminal/command-error";
 import { printIfTerminal, withProgress } from "../terminal/progress-line";
 import { devClusterCommand } from "../connection/hints";
@@ -142,7 +142,7 @@ function resolveDataDir(flags: DevFlags): string {
  * @throws {CommandError} The request failed.
  */
 async function sendControlRequest(dataDir: string, request: ControlRequest): Promise<string> {
-  const socketPath = readClusterFile(dataDir)?.supervisor?.control ?? controlPath(dataDir);
+  const socketPath = readClusterFile(dataDir)?.supervisor?.control ?? controlSocketPath(dataDir);
   if (!(await isSupervisorRunning(socketPath))) {
     if (request.command === "stop") {
       const stoppedOrphanNames = await stopOrphans(readClusterFile(dataDir));

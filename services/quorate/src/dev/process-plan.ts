@@ -4,7 +4,7 @@ import { admittedIdOf } from "@quorate/lifecycle";
 import { readRecord } from "@quorate/member-directory";
 import { brokerConfigPath, type ServiceName } from "../connection/cluster-file";
 import type { BackupPlan, DevOptions } from "./dev-options";
-import { initialCluster, currentMembers, type Topology, type TopologyMember } from "./topology";
+import { formatInitialCluster, currentMembers, type Topology, type TopologyMember } from "./topology";
 
 /**
  * How to start one process of a development cluster, plus the details that `cluster.json` lists for that
@@ -105,7 +105,7 @@ function planNode(options: PlanOptions, member: TopologyMember, gatewayUrls: str
     ...(member.joined === true
       ? { "initial-cluster-state": "join" }
       : {
-          "initial-cluster": initialCluster(topology),
+          "initial-cluster": formatInitialCluster(topology),
           "initial-cluster-state": topology.initialized ? "existing" : "new",
         }),
     ...options.nodeFlags,

@@ -3,7 +3,7 @@ import { acceptsConnections, parseHostAndPort } from "@quorate/programs";
 import { CommandError } from "../terminal/command-error";
 import { withProgress } from "../terminal/progress-line";
 import { writeClusterFile, type ClusterProcess } from "../connection/cluster-file";
-import { serveControl, type ControlRequest, controlPath } from "./control";
+import { serveControl, type ControlRequest, controlSocketPath } from "./control";
 import { markInitialized } from "./data-directory";
 import { devClusterCommand } from "../connection/hints";
 import { ManagedProcess } from "./managed-process";
@@ -73,7 +73,7 @@ export class Supervisor {
    * @throws {CommandError} The cluster did not become ready. No process is left running.
    */
   async run(): Promise<void> {
-    await using _controlServer = await serveControl(controlPath(this.options.dataDir), (request) =>
+    await using _controlServer = await serveControl(controlSocketPath(this.options.dataDir), (request) =>
       this.#handleControlRequest(request),
     );
     try {
@@ -259,7 +259,7 @@ export class Supervisor {
 
   #writeClusterFile(): void {
     const { cluster, natsUrl, dataDir } = this.options;
-    const supervisor = { pid: process.pid, control: controlPath(dataDir) };
+    const supervisor = { pid: process.pid, control: controlSocketPath(dataDir) };
     writeClusterFile(dataDir, {
       cluster,
       natsUrl,

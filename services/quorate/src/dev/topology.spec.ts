@@ -2,7 +2,7 @@ import { formatStoredJson } from "@quorate/storage";
 import { CommandError } from "../terminal/command-error";
 import {
   checkMatchesTopology,
-  initialCluster,
+  formatInitialCluster,
   newTopology,
   nextMemberName,
   parseTopology,
@@ -32,7 +32,7 @@ describe("newTopology", () => {
       ],
       initialized: false,
     });
-    expect(initialCluster(topology)).toBe("n1=a1,n2=a2,n3=a3");
+    expect(formatInitialCluster(topology)).toBe("n1=a1,n2=a2,n3=a3");
   });
 });
 
@@ -60,7 +60,7 @@ describe("a topology after changes of its members", () => {
 
   it("has the current and the founding members", () => {
     expect(currentMembers(topology).map(({ name }) => name)).toEqual(["n1", "n3", "n4"]);
-    expect(initialCluster(topology)).toBe("n1=a1,n2=a2,n3=a3");
+    expect(formatInitialCluster(topology)).toBe("n1=a1,n2=a2,n3=a3");
   });
 
   it("never uses a name twice", () => {

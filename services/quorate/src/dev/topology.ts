@@ -39,7 +39,7 @@ export interface RequestedTopology {
   readonly members: number | undefined;
 }
 
-export const MEMBERS_DEFAULT = 3;
+export const DEV_MEMBER_COUNT_DEFAULT = 3;
 
 /**
  * Returns the topology of a new cluster.
@@ -50,7 +50,7 @@ export function newTopology(requested: RequestedTopology, generateId = randomNon
   return {
     cluster: requested.cluster ?? CLUSTER_DEFAULT,
     clusterId: hexId(generateId()),
-    members: Array.from({ length: requested.members ?? MEMBERS_DEFAULT }, (_, index) => ({
+    members: Array.from({ length: requested.members ?? DEV_MEMBER_COUNT_DEFAULT }, (_, index) => ({
       name: `n${index + 1}`,
       memberId: hexId(generateId()),
     })),
@@ -142,7 +142,7 @@ export function withoutMember(topology: Topology, name: string): Topology {
 }
 
 /** Returns the initial members, including removed ones, for a raft-node's --initial-cluster. */
-export function initialCluster(topology: Topology): string {
+export function formatInitialCluster(topology: Topology): string {
   return topology.members
     .filter(({ joined }) => joined !== true)
     .map(({ name, memberId }) => `${name}=${memberId}`)

@@ -20,7 +20,7 @@ export interface EndpointFlags {
  * Adds the flags for connecting to gRPC endpoints. The flags have the same names and environment variables as
  * in etcdctl.
  */
-export function endpointOptions(command: Command): Command {
+export function addEndpointOptions(command: Command): Command {
   return command
     .option(
       "--endpoints <addresses>",

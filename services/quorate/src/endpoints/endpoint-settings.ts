@@ -3,7 +3,7 @@ import { TlsDialer, TlsFilesError, type TlsDialerOptions } from "@quorate/tls";
 import { goBoolean, goDurationMs } from "@quorate/member";
 import type { GrpcAddress, MessageLimits } from "@quorate/grpc";
 import { ToolExit, usageError } from "../terminal/command-error";
-import { wholeNumber } from "../terminal/whole-number";
+import { parseWholeNumber } from "../terminal/whole-number";
 import type { EndpointFlags } from "./endpoint-flags";
 
 export interface EndpointSettings {
@@ -65,8 +65,8 @@ export function endpointSettings(flags: EndpointFlags & { readonly endpoints: st
     addresses,
     dialTimeoutMs: parseDurationFlag("--dial-timeout", flags.dialTimeout ?? DEFAULT_DIAL_TIMEOUT),
     bytesMax: {
-      request: wholeNumber("--max-request-bytes", flags.maxRequestBytes || "0") || Infinity,
-      response: wholeNumber("--max-recv-bytes", flags.maxRecvBytes || "0") || Infinity,
+      request: parseWholeNumber("--max-request-bytes", flags.maxRequestBytes || "0") || Infinity,
+      response: parseWholeNumber("--max-recv-bytes", flags.maxRecvBytes || "0") || Infinity,
     },
     tls:
       hasTlsFiles || addresses.some(({ isTls }) => isTls)

@@ -30,7 +30,7 @@ import {
   hasReliableProgress,
   isSelectedBy,
   ALL_EVENTS_SELECTION,
-  UNFILTERED_ADVICE,
+  UNFILTERED_WATCH_ADVICE,
 } from "./progress-fallback";
 
 /** The number that identifies a watcher within its stream. It is also the watch id that is sent to the server. */
@@ -217,7 +217,7 @@ export class EndpointWatch implements WatchStream {
       return this.#endWithError(new QuorateError("UNKNOWN", message, "definite", { failure }));
     if (accessDenialReason === "permission-denied" && this.#isUnfiltered)
       return this.#endWithError(
-        new AccessError(accessDenialReason, "PERMISSION_DENIED", `${message}. ${UNFILTERED_ADVICE}`, { failure }),
+        new AccessError(accessDenialReason, "PERMISSION_DENIED", `${message}. ${UNFILTERED_WATCH_ADVICE}`, { failure }),
       );
     if (this.#session === undefined || this.#hasRenewedLogin || accessDenialReason === "permission-denied")
       return this.#endWithError(new AccessError(accessDenialReason, "PERMISSION_DENIED", message, { failure }));

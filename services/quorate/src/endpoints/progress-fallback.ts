@@ -21,7 +21,7 @@ export const ALL_EVENTS_SELECTION: EventSelection = {
   noDelete: false,
 };
 
-export const UNFILTERED_ADVICE =
+export const UNFILTERED_WATCH_ADVICE =
   "Unless the server reports etcd 3.4.31, 3.5.13 or later, reading the history needs a user who may read all keys";
 
 const STATUS_TIMEOUT_MS = 5000;

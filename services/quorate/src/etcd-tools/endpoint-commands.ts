@@ -17,7 +17,7 @@ import {
 import type { EtcdctlFlags } from "./etcdctl-flags";
 import { OFFLINE_DEFRAG_MESSAGE } from "./unsupported-commands";
 import { resolveEndpointAccess, EndpointError, SingleEndpoint, type EndpointAccess } from "./single-endpoint";
-import { wholeNumber } from "../terminal/whole-number";
+import { parseWholeNumber } from "../terminal/whole-number";
 
 interface MemberFlags extends Omit<EtcdctlFlags, "cluster"> {
   /** True to call all members of the cluster, not only the members at `--endpoints`. */
@@ -130,7 +130,7 @@ async function printHashes(flags: MemberFlags): Promise<void> {
   const { HashKVRequest, HashKVResponse } = etcdserverpb;
   const format = parseOutputFormat(flags.writeOut);
   const request = copyBytes(
-    HashKVRequest.encode({ revision: wholeNumber("--rev", flags.rev ?? "0") }).finish(),
+    HashKVRequest.encode({ revision: parseWholeNumber("--rev", flags.rev ?? "0") }).finish(),
   );
   const hashes = await callEachMember(
     flags,

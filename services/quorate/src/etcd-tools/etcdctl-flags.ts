@@ -47,7 +47,7 @@ export function addEtcdctlFlags(command: Command): void {
 }
 
 /** Sets `--endpoints` from the environment, from DNS discovery, or to etcdctl's default. The `etcdctl` stand-in shares some commands with `quorate`. Without `--endpoints`, those commands would look for a NATS broker. */
-export async function findEndpoints(command: Command): Promise<void> {
+export async function resolveEndpointsFlag(command: Command): Promise<void> {
   const flags = command.opts<OutputFlags & DiscoveryFlags>();
   if (flags.natsUrl !== undefined) return;
   refuseSecureDiscovery(flags);

@@ -5,13 +5,13 @@ import { etcdserverpb } from "@quorate/protocol";
 import { renderAlarms } from "../admin/members/alarm-command";
 import {
   areRaftNodes,
-  initialCluster,
+  initialClusterValue,
   MEMBER_TABLE_HEADER,
   quorumWarning,
   memberRow,
   type NamedAddition,
-  renderAddition,
-  renderChange,
+  renderMemberAddition,
+  renderMembershipChange,
   renderMembers,
 } from "../admin/members/member-output";
 import type { Renderer } from "../connection/printed-call";
@@ -138,16 +138,16 @@ export function renderEtcdctlAddition(
 ): Uint8Array {
   const isThroughBroker = memberAddition.cluster !== undefined;
   if (format !== "simple" || isThroughBroker || areRaftNodes(memberAddition.members))
-    return renderAddition(memberName, memberAddition, format);
+    return renderMemberAddition(memberName, memberAddition, format);
   process.stderr.write(textLines(quorumWarning(memberName, memberAddition.members)));
   const variables = {
     ETCD_NAME: memberName,
-    ETCD_INITIAL_CLUSTER: initialCluster(memberName, memberAddition),
+    ETCD_INITIAL_CLUSTER: initialClusterValue(memberName, memberAddition),
     ETCD_INITIAL_ADVERTISE_PEER_URLS: memberAddition.member.peerUrls.join(),
     ETCD_INITIAL_CLUSTER_STATE: "existing",
   };
   return Buffer.concat([
-    renderChange(memberAddition.member.id, "added to", memberAddition, format),
+    renderMembershipChange(memberAddition.member.id, "added to", memberAddition, format),
     textLines([
       "",
       ...Object.entries(variables).map(([variable, value]) => `${variable}=${goQuoted(value)}`),

@@ -1,16 +1,16 @@
 import { Command, CommanderError, Option } from "commander";
 import { keyRange } from "../client/range-flags";
 import { inputLines } from "../client/standard-input";
-import { splitLine } from "../client/txn-args";
+import { splitTxnLine } from "../client/txn-args";
 import { printEvents, type WatchFlags } from "../client/watch-command";
-import { clusterCommand, keyOptions } from "../connection/cluster-command";
+import { clusterCommand, addKeyRangeOptions } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { requireReachable } from "../connection/retries";
 import { normalizeEtcdctlArgs } from "../endpoints/etcdctl-args";
 import { textLine } from "../output/output-format";
-import { hexOption } from "../output/simple-text";
+import { addHexOption } from "../output/simple-text";
 import { CommandError, ToolExit, usageError } from "../terminal/command-error";
-import { wholeNumber } from "../terminal/whole-number";
+import { parseWholeNumber } from "../terminal/whole-number";
 import { argToBytes } from "../terminal/arg-bytes";
 import { PrintedWatch, responseRenderer, type PrintedWatchRequest } from "./printed-watch";
 
@@ -25,7 +25,7 @@ interface EtcdctlWatchFlags extends WatchFlags {
  * @param argv The whole command line, because the parser doesn't report where `--` was.
  */
 export function etcdctlWatchCommand(argv: readonly string[]): Command {
-  return watchOptions(hexOption(clusterCommand("watch")))
+  return watchOptions(addHexOption(clusterCommand("watch")))
     .description("print changes of a key or a range of keys as they happen, and run a command for each")
     .usage("[options] <key> [range-end] [-- command...]")
     .option("-i, --interactive", "read lines `watch …` and `progress` from standard input")
@@ -45,7 +45,7 @@ export function etcdctlWatchCommand(argv: readonly string[]): Command {
 }
 
 function watchOptions(command: Command): Command {
-  return keyOptions(command)
+  return addKeyRangeOptions(command)
     .allowExcessArguments()
     .option("--rev <revision>", "start at this revision")
     .option("--prev-kv", "also print the key and value before each change")
@@ -80,7 +80,7 @@ function parseWatchRequest(
     throw usageError("watch takes a key, and perhaps the end of a range. A command stands after --.");
   return {
     range: keyRange(key, flags, end),
-    fromRevision: wholeNumber("--rev", flags.rev?.trim() || "0"),
+    fromRevision: parseWholeNumber("--rev", flags.rev?.trim() || "0"),
     prevKv: flags.prevKv ?? false,
     progressNotify: flags.progressNotify ?? false,
     command: eventCommand,
@@ -103,7 +103,7 @@ function watchThroughBroker(
 async function runInteractively(watch: PrintedWatch): Promise<never> {
   for await (const line of inputLines()) {
     try {
-      const [verb, ...args] = normalizeEtcdctlArgs(splitLine(line));
+      const [verb, ...args] = normalizeEtcdctlArgs(splitTxnLine(line));
       if (verb === "progress") watch.progress();
       else if (verb === "watch") void watch.add(parseWatchLine(args));
       else if (verb !== undefined) throw usageError("only watch and progress are supported");

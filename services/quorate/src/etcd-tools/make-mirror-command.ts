@@ -17,7 +17,7 @@ import type { WatchResponse } from "../endpoints/endpoint-watch";
 import { printWarning } from "../output/print-warning";
 import { CommandError, usageError } from "../terminal/command-error";
 import { withTerminal } from "../terminal/prompt";
-import { wholeNumber } from "../terminal/whole-number";
+import { parseWholeNumber } from "../terminal/whole-number";
 import { argToBytes } from "../terminal/arg-bytes";
 import type { EtcdctlFlags } from "./etcdctl-flags";
 import { WatchResponses } from "./watch-responses";
@@ -146,8 +146,8 @@ class Mirror {
     const defaultPrefix = flags.noDestPrefix === true ? EMPTY_BYTES : this.#sourcePrefix;
     this.#destinationPrefix = flags.destPrefix?.length ? flags.destPrefix : defaultPrefix;
     this.#range = prefix(this.#sourcePrefix);
-    this.#firstRevision = wholeNumber("--rev", flags.rev);
-    this.#txnOperationsMax = wholeNumber("--max-txn-ops", flags.maxTxnOps, { min: 1 });
+    this.#firstRevision = parseWholeNumber("--rev", flags.rev);
+    this.#txnOperationsMax = parseWholeNumber("--max-txn-ops", flags.maxTxnOps, { min: 1 });
   }
 
   async run(transport: EndpointTransport): Promise<void> {

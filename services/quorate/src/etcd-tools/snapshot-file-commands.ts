@@ -16,7 +16,7 @@ import { parseOutputFormat } from "../output/output-format";
 import { CommandError, usageError } from "../terminal/command-error";
 import { renderFileHash, renderSnapshotStatus } from "./etcdctl-output";
 import { writeRestoredDirectory } from "./restored-directory";
-import { wholeNumber } from "../terminal/whole-number";
+import { parseWholeNumber } from "../terminal/whole-number";
 
 interface RestoreFlags extends StaleFlags {
   readonly dataDir?: string;
@@ -56,7 +56,7 @@ export function hashKvCommand(): Command {
     .option("--rev <revision>", "hash up to this revision (the newest)")
     .action(async (path: string, flags: OutputFlags & StaleFlags & { readonly rev?: string }) => {
       const format = parseOutputFormat(flags.writeOut);
-      const revision = wholeNumber("--rev", flags.rev);
+      const revision = parseWholeNumber("--rev", flags.rev);
       using file = new InputFile(path);
       const result = await withDatabase(file, flags, (reader) => fileHash(reader, revision));
       if (result === "compacted") throw new CommandError("mvcc: required revision has been compacted");
@@ -114,7 +114,7 @@ export function snapshotRestoreCommand(): Command {
  */
 function parseRestoreRequest(flags: RestoreFlags): RestoreRequest {
   const { name, initialCluster, markCompacted = false } = flags;
-  const revisionBump = wholeNumber("--bump-revision", flags.bumpRevision);
+  const revisionBump = parseWholeNumber("--bump-revision", flags.bumpRevision);
   if (revisionBump > 0 !== markCompacted)
     throw usageError("--bump-revision and --mark-compacted need each other.");
   if (markCompacted && flags.keepRevisions === true)

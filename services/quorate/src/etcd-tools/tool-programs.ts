@@ -10,7 +10,7 @@ import { checkTextArguments } from "../terminal/arg-bytes";
 import { explainUsageErrors } from "../usage-errors";
 import { checkPerfCommand } from "./check-perf-command";
 import { defragCommand, endpointCommand } from "./endpoint-commands";
-import { addEtcdctlFlags, findEndpoints, leafCommands } from "./etcdctl-flags";
+import { addEtcdctlFlags, resolveEndpointsFlag, leafCommands } from "./etcdctl-flags";
 import {
   etcdctlMemberRenderer,
   renderEtcdctlAddition,
@@ -59,7 +59,7 @@ export function toolProgram(name: EtcdTool, argv: readonly string[]): Command {
   program.addCommand(snapshotGroup).addCommand(new Command("version").description("print the version"));
   if (name === "etcdctl") {
     const withEndpointLookup = (command: Command): Command =>
-      command.hook("preAction", (_group, leaf) => findEndpoints(leaf));
+      command.hook("preAction", (_group, leaf) => resolveEndpointsFlag(leaf));
     snapshotGroup.addCommand(withEndpointLookup(snapshotSaveCommand()));
     for (const command of clusterCommands(argv)) program.addCommand(withEndpointLookup(command));
     leafCommands(program).forEach(addEtcdctlFlags);

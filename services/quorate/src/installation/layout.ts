@@ -27,7 +27,7 @@ export const MEMBER_UNITS = ["quorate-member", "quorate"] as const;
 /** The file with the settings that `quorate restore` needs in addition to the settings in the systemd units. */
 export const RESTORE_SETTINGS_FILE = "restore.env";
 
-export function dropInPath(unit: string): string {
+export function systemdDropInPath(unit: string): string {
   return `/etc/systemd/system/${unit}.service.d/10-quorate-init.conf`;
 }
 

@@ -9,7 +9,7 @@ export interface DifferenceFlags {
   readonly showNoise?: boolean;
 }
 
-export function differenceOptions(command: Command): Command {
+export function addDifferenceOptions(command: Command): Command {
   return command
     .option("--show-secrets", "show the data of Kubernetes Secrets, and the annotations that repeat it")
     .option("--show-noise", "also show Kubernetes' leases, events, status and managedFields");

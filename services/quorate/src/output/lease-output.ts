@@ -21,7 +21,7 @@ export function renderGrant(
   header: ResponseHeader,
 ): Uint8Array {
   if (format === "json") return jsonLine({ ...headerJson(header), ID: id, TTL: ttlSeconds, Error: "" });
-  return renderTtl(id, ttlSeconds, format, `lease ${leaseText(id)} granted with TTL(${ttlSeconds}s)`, header);
+  return renderTtl(id, ttlSeconds, format, `lease ${formatLeaseId(id)} granted with TTL(${ttlSeconds}s)`, header);
 }
 
 /** Formats a lease renewal. A lease that had already expired has a TTL of 0. */
@@ -31,7 +31,7 @@ export function renderRenewal(
   header: ResponseHeader,
 ): Uint8Array {
   if (format === "json") return jsonLine({ ...headerJson(header), ID: id, TTL: ttlSeconds });
-  const sentence = `lease ${leaseText(id)} keepalived with TTL(${ttlSeconds})`;
+  const sentence = `lease ${formatLeaseId(id)} keepalived with TTL(${ttlSeconds})`;
   return renderTtl(id, ttlSeconds, format, sentence, header);
 }
 
@@ -70,11 +70,11 @@ export function renderTimeToLive(
         ...keys.map((key): Field => ["Key", Buffer.from(key).toString()]),
       ]);
     case "simple": {
-      if (lease === undefined) return textLine(`lease ${leaseText(id)} already expired`);
+      if (lease === undefined) return textLine(`lease ${formatLeaseId(id)} already expired`);
       const keyNames = keys.map((key) => Buffer.from(key).toString()).join(" ");
       const attachedKeysText = showsAttachedKeys ? `, attached keys([${keyNames}])` : "";
       return textLine(
-        `lease ${leaseText(id)} granted with TTL(${grantedSeconds}s), remaining(${remainingSeconds}s)${attachedKeysText}`,
+        `lease ${formatLeaseId(id)} granted with TTL(${grantedSeconds}s), remaining(${remainingSeconds}s)${attachedKeysText}`,
       );
     }
     case "table":
@@ -82,7 +82,7 @@ export function renderTimeToLive(
         ["LEASE", "GRANTED TTL", "REMAINING", "KEYS"],
         [
           [
-            leaseText(id),
+            formatLeaseId(id),
             `${grantedSeconds}`,
             `${remainingSeconds}`,
             keys.map((key) => Buffer.from(key).toString()),
@@ -103,17 +103,17 @@ export function renderLeases(
     case "fields":
       return fieldLines([...headerFields(header), ...ids.map((id): Field => ["ID", id])]);
     case "simple":
-      return textLines([`found ${ids.length} leases`, ...ids.map(leaseText)]);
+      return textLines([`found ${ids.length} leases`, ...ids.map(formatLeaseId)]);
     case "table":
       return table(
         ["LEASE"],
-        ids.map((id) => [leaseText(id)]),
+        ids.map((id) => [formatLeaseId(id)]),
       );
   }
 }
 
 /** Formats a lease id as 16 hexadecimal digits, as etcdctl does. */
-export function leaseText(id: bigint): string {
+export function formatLeaseId(id: bigint): string {
   return hexId(id).padStart(16, "0");
 }
 
@@ -125,6 +125,6 @@ function renderTtl(
   header: ResponseHeader,
 ): Uint8Array {
   if (format === "simple") return textLine(simpleFormatText);
-  if (format === "table") return table(["LEASE", "TTL"], [[leaseText(id), `${ttlSeconds}`]]);
+  if (format === "table") return table(["LEASE", "TTL"], [[formatLeaseId(id), `${ttlSeconds}`]]);
   return fieldLines([...headerFields(header), ["ID", id], ["TTL", ttlSeconds]]);
 }

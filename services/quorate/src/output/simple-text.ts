@@ -21,7 +21,7 @@ export interface HexFlags {
 type AnyResult =
   PutResult | RangeResult | DeleteResult | TransactionResult | OperationResult | WatchEvent | KeyVersion;
 
-export function hexOption(command: Command): Command {
+export function addHexOption(command: Command): Command {
   return command.option("--hex", "print the bytes of keys and values in hexadecimal; only for -w simple");
 }
 

@@ -1,15 +1,15 @@
-import { wholeNumber } from "./whole-number";
+import { parseWholeNumber } from "./whole-number";
 
-describe("wholeNumber", () => {
+describe("parseWholeNumber", () => {
   it.each(["16", "+16", "016", "16.0", "1.6e1", "0x10"])("reads %j", (text) => {
-    expect(wholeNumber("--rev", text)).toBe(16);
+    expect(parseWholeNumber("--rev", text)).toBe(16);
   });
 
   it.each(["", " ", "-1", "1.5", "x", "9007199254740993"])("refuses %j", (text) => {
-    expect(() => wholeNumber("--rev", text)).toThrow(`--rev "${text}" is not a whole number of at least 0.`);
+    expect(() => parseWholeNumber("--rev", text)).toThrow(`--rev "${text}" is not a whole number of at least 0.`);
   });
 
   it("takes a negative number if the caller allows it", () => {
-    expect(wholeNumber("TTL", "-1", { min: -Infinity })).toBe(-1);
+    expect(parseWholeNumber("TTL", "-1", { min: -Infinity })).toBe(-1);
   });
 });

@@ -5,7 +5,7 @@ import { ToolExit, usageError } from "./command-error";
  *
  * @throws {CommandError} The text isn't an integer between `min` and `max`.
  */
-export function wholeNumber(flag: string, text = "0", { min = 0, max = Infinity } = {}): number {
+export function parseWholeNumber(flag: string, text = "0", { min = 0, max = Infinity } = {}): number {
   // `Number` would read a blank text as 0. Reject blank text instead, because it most likely comes from an
   // unset shell variable.
   const value = text.trim() === "" ? NaN : Number(text);

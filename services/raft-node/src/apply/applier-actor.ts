@@ -16,7 +16,7 @@ import { CacheSizer, type CacheHeadroom } from "./cache-sizer";
 import { FeedSource } from "../watch-feed/feed-source";
 import { revisionTraces } from "../watch-feed/revision-traces";
 import { RetainedHistory } from "../watch-feed/retained-history";
-import { Scrub, StatePass } from "../disk/scrub";
+import { Scrub, StateScrubPass } from "../disk/scrub";
 import { ThreadMeters } from "../meters/thread-meters";
 import { ResponseBufferPool } from "../responses/response-buffer-pool";
 import { ReadExecutor, type ReadExecutorOptions } from "../responses/read-executor";
@@ -162,7 +162,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       {
         reports,
         clock,
-        createPass: () => new StatePass(state.store),
+        createPass: () => new StateScrubPass(state.store),
         estimateBytes: () => state.stateMachine.condition.storedBytes,
       },
     );

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { CRASHES_FILE, FileApplyCrashDetector } from "./apply-crash-detector";
+import { APPLY_CRASHES_FILE, FileApplyCrashDetector } from "./apply-crash-detector";
 
 describe("entries that end the process", () => {
   let directory: string;
@@ -53,7 +53,7 @@ describe("entries that end the process", () => {
 
   it("are searched again if the notes are corrupt", () => {
     for (let start = 0; start < 9; start += 1) live(10, 11);
-    writeFileSync(join(directory, CRASHES_FILE), '{"applied":10,"st');
+    writeFileSync(join(directory, APPLY_CRASHES_FILE), '{"applied":10,"st');
     expect(live(10, 11)).toBe("applied with others");
   });
 

@@ -23,7 +23,7 @@ export interface ApplyCrashDetector {
   recordSurvival(): void;
 }
 
-export const CRASHES_FILE = "applying.json";
+export const APPLY_CRASHES_FILE = "applying.json";
 /** After this many process starts at the same applied index, entries are applied one at a time. */
 const STARTS_AT_SAME_INDEX_MAX = 3;
 /**
@@ -61,7 +61,7 @@ export class FileApplyCrashDetector implements ApplyCrashDetector {
 
   /** @param appliedIndex The applied index at the start of this process. */
   constructor(directory: string, appliedIndex: number) {
-    this.#path = join(directory, CRASHES_FILE);
+    this.#path = join(directory, APPLY_CRASHES_FILE);
     this.#appliedAtStart = appliedIndex;
     const previousRecord = tryReadJsonFile(this.#path, CRASH_RECORD_JSON) ?? EMPTY_RECORD;
     const crashedAtNextEntry = previousRecord.trying === appliedIndex + 1;

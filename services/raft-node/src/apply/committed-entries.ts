@@ -15,7 +15,7 @@ export function decodeCommittedEntry(entry: Entry): CommittedEntry {
 }
 
 /** Returns a copy of the entry in which some requests are replaced by no-ops (voided). `voidedPositions` holds their indexes in `entry.commands`. */
-export function withVoided(entry: CommittedEntry, voidedPositions: ReadonlySet<number>): CommittedEntry {
+export function withVoidedRequests(entry: CommittedEntry, voidedPositions: ReadonlySet<number>): CommittedEntry {
   if (voidedPositions.size === 0) return entry;
   const { index, commands } = entry;
   return {

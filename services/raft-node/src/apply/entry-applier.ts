@@ -40,7 +40,7 @@ import type { AppliedState } from "../disk/applied-state";
 import type { ApplyCrashDetector } from "./apply-crash-detector";
 import { describeRequests, findFailingRequests } from "./failing-requests";
 import type { ApplyFailureReport, ApplyMessage } from "../messages/applier-messages";
-import { decodeCommittedEntry, withVoided } from "./committed-entries";
+import { decodeCommittedEntry, withVoidedRequests } from "./committed-entries";
 import { HeldEntry } from "./held-entry";
 import type { HoldMarker, HoldMarkerStore } from "./hold-marker";
 import { isRequestFault } from "../disk/corruption";
@@ -296,7 +296,7 @@ export class EntryApplier {
   #decodeEntry(entry: ApplyMessage["entries"][number]): CommittedEntry {
     const committed = decodeCommittedEntry(entry);
     const { index, voidedPositions } = this.#voidDecision ?? NO_VOID_DECISION;
-    return index === entry.index ? withVoided(committed, voidedPositions) : committed;
+    return index === entry.index ? withVoidedRequests(committed, voidedPositions) : committed;
   }
 
   #reportVoided(entries: readonly CommittedEntry[]): void {

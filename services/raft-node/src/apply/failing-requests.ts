@@ -1,7 +1,7 @@
 import type { CommittedEntry } from "@quorate/state-machine";
 import { decodeUtf8 } from "@quorate/base";
 import type { AppliedState } from "../disk/applied-state";
-import { withVoided } from "./committed-entries";
+import { withVoidedRequests } from "./committed-entries";
 import { isRequestFault } from "../disk/corruption";
 import type { FailingRequest } from "../messages/applier-messages";
 
@@ -22,12 +22,12 @@ export function findFailingRequests(state: AppliedState, entry: CommittedEntry):
   const allPositions = Array.from({ length }, (_, position) => position);
   const voidedPositions = new Set<number>();
   while (voidedPositions.size < FAILING_REQUESTS_MAX) {
-    const failingPosition = findFirstFailingPosition(state, withVoided(entry, voidedPositions));
+    const failingPosition = findFirstFailingPosition(state, withVoidedRequests(entry, voidedPositions));
     if (failingPosition === undefined) return [...voidedPositions];
     if (voidedPositions.has(failingPosition)) break; // the request fails even as a no-op
     voidedPositions.add(failingPosition);
   }
-  dryRun(state, withVoided(entry, new Set(allPositions)));
+  dryRun(state, withVoidedRequests(entry, new Set(allPositions)));
   return allPositions;
 }
 

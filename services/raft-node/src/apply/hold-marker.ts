@@ -32,7 +32,7 @@ export interface HoldMarkerStore {
   clear(): void;
 }
 
-export const HOLD_FILE = "held-entry.json";
+export const HOLD_MARKER_FILE = "held-entry.json";
 const HOLD_MARKER_JSON = {
   format: 1,
   schema: z.object({ index: z.int(), attempt: z.int(), mayHaveApplied: z.boolean() }),
@@ -43,7 +43,7 @@ export class FileHoldMarkerStore implements HoldMarkerStore {
   readonly #path: string;
 
   constructor(directory: string) {
-    this.#path = join(directory, HOLD_FILE);
+    this.#path = join(directory, HOLD_MARKER_FILE);
   }
 
   /**

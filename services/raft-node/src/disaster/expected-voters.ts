@@ -14,9 +14,9 @@ import * as z from "zod";
  * raft-node's data are quarantined.
  */
 const EXPECTED_VOTERS_FILE = "recovery.voters.json";
-export const VOTERS_FORMAT = 1;
+export const EXPECTED_VOTERS_FORMAT = 1;
 const EXPECTED_VOTERS_JSON = {
-  format: VOTERS_FORMAT,
+  format: EXPECTED_VOTERS_FORMAT,
   schema: z.object({ clusterIds: z.array(ID), voters: z.int().positive() }),
 };
 const POLL_INTERVAL_MS = 1000;

@@ -3,7 +3,7 @@ import { crcChainHash, type Entry, type LogIndex, type MemberId, type Term } fro
 import { STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import { MemoryKeyValueStore, StorageCorruptionError, type LogStorage } from "@quorate/storage";
 import { MemoryLogDisk, MemoryLogStorage } from "../../../../libs/storage/testing/memory-log-storage";
-import { LogPass, Scrub, type ScrubPass, StatePass } from "./scrub";
+import { LogScrubPass, Scrub, type ScrubPass, StateScrubPass } from "./scrub";
 import type { ScrubReport } from "../messages/log-writer-messages";
 
 const HOUR_MS = 3_600_000;
@@ -53,7 +53,7 @@ describe("a pass over the state", () => {
     for (let at = 0; at < 1100; at += 1) batch.put("latest", utf8(`row ${at}`), new Uint8Array(1));
     for (let at = 0; at < 3; at += 1) batch.put("event", utf8(`row ${at}`), new Uint8Array(200_000));
     batch.write({ sync: false });
-    const { rows, steps } = whole(new StatePass(store));
+    const { rows, steps } = whole(new StateScrubPass(store));
     expect(rows).toBe(STATE_COLUMNS.length + 1103);
     expect(steps).toBeGreaterThan(STATE_COLUMNS.length + 2);
   });
@@ -65,12 +65,12 @@ describe("a pass over the log", () => {
     [7, 300_000],
   ])("reads each of %d entries of %d bytes once", (count, bytes) => {
     const { storage } = logOf(count, bytes);
-    expect(whole(new LogPass(storage))).toMatchObject({ rows: count, bytes: count * bytes });
+    expect(whole(new LogScrubPass(storage))).toMatchObject({ rows: count, bytes: count * bytes });
   });
 
   it("goes on where the log begins now, and ends where it does", () => {
     const { storage, entries } = logOf(1200, 10);
-    const pass = new LogPass(storage);
+    const pass = new LogScrubPass(storage);
     pass.step();
     storage.compact(700 as LogIndex, { incoming: [], outgoing: [], learners: [] }, 10_000);
     const rewritten = entries.slice(899).map((entry) => ({ ...entry, term: 2 as Term }));
@@ -84,7 +84,7 @@ describe("a pass over the log", () => {
     const { storage, entries } = logOf(10, 10);
     const strange = { ...entries[9]!, chain: 1 };
     storage.append([{ entries: [strange], truncateFrom: 10 as LogIndex, hardState: undefined }]);
-    expect(() => whole(new LogPass(storage))).toThrow(StorageCorruptionError);
+    expect(() => whole(new LogScrubPass(storage))).toThrow(StorageCorruptionError);
   });
 });
 

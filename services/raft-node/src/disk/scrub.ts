@@ -114,7 +114,7 @@ const ZERO_BYTE = new Uint8Array(1);
  * Reads every row of the applied state. The engine checks the checksum of each block that it reads. No
  * iterator stays open between steps, because it would keep the engine from freeing space.
  */
-export class StatePass implements ScrubPass {
+export class StateScrubPass implements ScrubPass {
   readonly #store: KeyValueStore<StateColumn>;
   #columnIndex = 0;
   #nextKey = EMPTY_BYTES;
@@ -148,7 +148,7 @@ export class StatePass implements ScrubPass {
  * Reads every entry of the log. Verifies each entry's checksum, and verifies that the entry's chain hash
  * follows from the previous entry's chain hash.
  */
-export class LogPass implements ScrubPass {
+export class LogScrubPass implements ScrubPass {
   readonly #storage: Pick<LogStorage, "extent" | "read">;
   #nextIndex = 1;
 

@@ -2,7 +2,7 @@ import { utf8 } from "@quorate/base";
 import type { InitialMemberResponse } from "@quorate/lifecycle";
 import { ID, jsonWithIds } from "@quorate/storage";
 import * as z from "zod";
-import { AGREEMENT } from "@quorate/member-directory";
+import { BOOTSTRAP_AGREEMENT_SCHEMA } from "@quorate/member-directory";
 import { tryParseJsonMessage } from "../messages/parse-json-message";
 
 /** The query that an initial member sends to the others during bootstrap. `asker` is the sender's id. `hasBegun` is true if the sender has already agreed to bootstrap, or has data. */
@@ -26,7 +26,7 @@ const BOOTSTRAP_RESPONSE = z.discriminatedUnion("state", [
     /** Set while the responder has not confirmed that its `--backup-target` holds no backups of an earlier cluster. */
     awaitsTarget: z.boolean().optional(),
   }),
-  AGREEMENT.partial().extend({ state: z.literal("begun"), copy: COPY_SUMMARY.optional() }),
+  BOOTSTRAP_AGREEMENT_SCHEMA.partial().extend({ state: z.literal("begun"), copy: COPY_SUMMARY.optional() }),
 ]);
 
 export function encodeBootstrapResponse(response: InitialMemberResponse): Uint8Array {

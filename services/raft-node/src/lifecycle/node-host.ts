@@ -4,7 +4,7 @@ import { pause, systemClock, hexId } from "@quorate/base";
 import {
   initialMemberResponse,
   markRunning,
-  OBSTACLE_TEXTS,
+  RECOVERY_OBSTACLE_TEXTS,
   type AdmissionRequest,
   type QueryResponses,
   type RandomIds,
@@ -341,7 +341,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     this.#dependencies.logger.warn(
       obstacle === undefined
         ? `${operation}: this member ${recoveryIntent.isSource ? "begins" : "follows"} the new cluster with its data`
-        : `the ${operation} is dropped, and this member goes on as it was: ${OBSTACLE_TEXTS[obstacle]}`,
+        : `the ${operation} is dropped, and this member goes on as it was: ${RECOVERY_OBSTACLE_TEXTS[obstacle]}`,
       { clusterId: hexId(recoveryIntent.lineage.clusterId) },
     );
   }

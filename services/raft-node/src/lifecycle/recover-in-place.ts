@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import {
   recordAfterRecovery,
-  findObstacle,
+  findIntentObstacle,
   storedRecoveryIntent,
   withoutRecoveryIntent,
   type QueryResponses,
@@ -89,7 +89,7 @@ export async function applyRecoveryIntent(
   const recoveryIntent = storedIntent ?? files.readIntent();
   if (recoveryIntent === undefined) return undefined;
   const logEnd = log === undefined ? "unreadable" : files.logEnd(log.start);
-  const obstacle = findObstacle(recoveryIntent, { record, corruption: files.corruption() }, logEnd);
+  const obstacle = findIntentObstacle(recoveryIntent, { record, corruption: files.corruption() }, logEnd);
   if (log !== undefined && obstacle === undefined) {
     const plan = planInPlaceRecovery(log.start, recoveryIntent, tokenKey);
     if (plan !== undefined) log.changeCluster(plan.identity, plan.write);

@@ -3,7 +3,7 @@ import { unstartedVoterProblem } from "@quorate/inspection";
 import {
   advertisedPeerUrls,
   applyChange,
-  copiesText,
+  membersWithDataText,
   describeRefusal,
   fencedBy,
   seesPredecessor,
@@ -12,11 +12,11 @@ import {
   mayBeClone,
   observeVoters,
   otherClusterText,
-  remedyFor,
+  remedyForOtherCluster,
   remedyText,
   review,
   buildPeerGossip,
-  watchedUrls,
+  urlsToProbeForOtherClusters,
   type QueryResponses,
   type CopyStatus,
   type MemberRecord,
@@ -342,7 +342,7 @@ export class RivalClusterMonitor implements Disposable {
     this.#nextOtherClusterLogAt = now + SAME_WARNING_INTERVAL_MS;
     logger.error(`TWO CLUSTERS: ${otherClusterText(otherCluster)}`, {
       other: otherCluster.url,
-      remedy: remedyText(remedyFor(otherCluster, { name: reviewInput.flags.name, dataDir: host.dataDirOption })),
+      remedy: remedyText(remedyForOtherCluster(otherCluster, { name: reviewInput.flags.name, dataDir: host.dataDirOption })),
     });
   }
 
@@ -390,7 +390,7 @@ export class RivalClusterMonitor implements Disposable {
       neverStartedVoterProblem?.text ??
         "this member sees no leader: a majority of the voters must run with their data",
       {
-        data: copiesText([{ name: reviewInput.flags.name, copy: reviewInput.ownStatus }, ...copies]),
+        data: membersWithDataText([{ name: reviewInput.flags.name, copy: reviewInput.ownStatus }, ...copies]),
         ...(emptyVoters.length > 0 && { emptyDisks: emptyVoters.join(", ") }),
         ...(unresponsiveVoters.length > 0 && { noAnswer: unresponsiveVoters.join(", ") }),
         remedy: neverStartedVoterProblem?.remedy ?? remedyText(this.quorumLoss),
@@ -416,7 +416,7 @@ export class RivalClusterMonitor implements Disposable {
   }
 
   #peerUrls(): string[] {
-    return watchedUrls({ record: this.#memberRecord, members: this.dependencies.status().members });
+    return urlsToProbeForOtherClusters({ record: this.#memberRecord, members: this.dependencies.status().members });
   }
 
   #ownCopyStatus(): CopyStatus {

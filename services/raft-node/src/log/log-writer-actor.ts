@@ -3,7 +3,7 @@ import type { LogIndex } from "@quorate/raft";
 import type { LogStorage, LogWrite } from "@quorate/storage";
 import type { AnchorWriter } from "./anchor-writer";
 import type { ThreadMeters } from "../meters/thread-meters";
-import { LogPass, Scrub } from "../disk/scrub";
+import { LogScrubPass, Scrub } from "../disk/scrub";
 import type {
   LogWriterBegin,
   LogWriterBegun,
@@ -51,7 +51,7 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
     if (intervalMs === undefined) return;
     new Scrub(
       { database: "log", intervalMs },
-      { ...dependencies, createPass: () => new LogPass(storage), estimateBytes: () => storage.sizeBytes() },
+      { ...dependencies, createPass: () => new LogScrubPass(storage), estimateBytes: () => storage.sizeBytes() },
     );
   }
 

@@ -2,14 +2,14 @@ import { type Clock, Histogram, LATENCY_BUCKETS_SECONDS } from "@quorate/base";
 import type { LogIndex } from "@quorate/raft";
 import type { TraceContext } from "@quorate/telemetry";
 import type { Headers } from "@quorate/transport";
-import { MEMBER_STEPS, waitHeaders, type MemberStep, type MemberWaits } from "@quorate/wire";
+import { MEMBER_WAIT_STAGES, waitHeaders, type MemberWaitStage, type MemberWaits } from "@quorate/wire";
 import type { RequestSteps } from "./request-span";
 
 /** One latency histogram for each step in which a request can wait: "disk", "majority", "apply" and "read". */
-export type WaitHistograms = Readonly<Record<MemberStep, Histogram>>;
+export type WaitHistograms = Readonly<Record<MemberWaitStage, Histogram>>;
 
 export function waitHistograms(): WaitHistograms {
-  const entries = MEMBER_STEPS.map((step) => [step, new Histogram(LATENCY_BUCKETS_SECONDS)]);
+  const entries = MEMBER_WAIT_STAGES.map((step) => [step, new Histogram(LATENCY_BUCKETS_SECONDS)]);
   return Object.fromEntries(entries) as WaitHistograms;
 }
 
@@ -23,7 +23,7 @@ const TIMING_HEADERS_THRESHOLD_MS = 25;
 export class RequestWaits implements RequestSteps {
   readonly #waitMsByStep: MemberWaits = {};
   readonly #startedAt: number;
-  #currentStep: MemberStep | undefined;
+  #currentStep: MemberWaitStage | undefined;
   #stepStartedAt: number;
 
   constructor(
@@ -78,7 +78,7 @@ export class RequestWaits implements RequestSteps {
     this.span?.end(error);
   }
 
-  #advanceTo(nextStep: MemberStep | undefined): void {
+  #advanceTo(nextStep: MemberWaitStage | undefined): void {
     if (this.#currentStep === undefined) return;
     const { clock, waits: waitHistograms } = this.dependencies;
     const now = clock.now();

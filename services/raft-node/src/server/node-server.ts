@@ -19,10 +19,10 @@ import {
   decodeMembershipChangeRequest,
   decodeProposeRequest,
   decodeReadRequest,
-  isApplicable,
+  canAllMembersApply,
   stalePositionFilter,
   staleHeaders,
-  withoutCommands,
+  withoutStaleCommands,
   decodeNodeQuery,
   encodeNodeQueryResponse,
   NODE_QUERIES,
@@ -184,10 +184,10 @@ export class NodeServer {
       return this.#refuse(requester, "configuration-pending");
     // A batch that the cluster version doesn't support usually comes from a gateway with a newer build than
     // some member. That member could not apply the entry.
-    if (!isApplicable(request.batch, clusterVersion)) return requester.respond(encodeMalformedRefusal());
+    if (!canAllMembersApply(request.batch, clusterVersion)) return requester.respond(encodeMalformedRefusal());
     staleCommands = this.#findStaleCommands(request);
     const { batch, traces } = staleCommands
-      ? withoutCommands(request, stalePositionFilter(request.stamps!, staleCommands))
+      ? withoutStaleCommands(request, stalePositionFilter(request.stamps!, staleCommands))
       : request;
     if (staleCommands !== undefined && batch.length === 0) {
       requester.span?.end("stale");

@@ -4,7 +4,7 @@ import { isJoint, type MemberId, type RaftStatus } from "@quorate/raft";
 import type { Membership, MembershipChange } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
 import {
-  addressProblem,
+  whyAddressIsInvalid,
   objectAddress,
   testStore,
   TwoWinnersError,
@@ -131,7 +131,7 @@ export class WitnessChanges {
 
   async #performRequest(address: string): Promise<WitnessChangeOutcome> {
     const { status, membership } = this.dependencies;
-    const failure = address === "" ? undefined : addressProblem(address);
+    const failure = address === "" ? undefined : whyAddressIsInvalid(address);
     if (failure !== undefined) return { failure };
     if (this.#changeInProgress?.address === address) return await this.#changeInProgress.outcome;
     if (this.isRunning || !this.#isStableLeader()) return "busy";

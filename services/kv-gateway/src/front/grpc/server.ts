@@ -13,7 +13,7 @@ import {
   Http2Connection,
   type Http2Limit,
   type Http2Stream,
-  KEEPALIVE,
+  DEFAULT_KEEPALIVE,
   keepAlive,
   type KeepaliveOptions,
   RESPONSE_HEADERS,
@@ -38,7 +38,7 @@ import type { SlowReaders } from "../../middleware/limits/slow-readers";
 export interface GrpcServerOptions {
   /** The largest message that a client may send. */
   readonly messageBytesMax: number;
-  /** The HTTP/2 keepalive settings. Default {@link KEEPALIVE}. */
+  /** The HTTP/2 keepalive settings. Default {@link DEFAULT_KEEPALIVE}. */
   readonly keepalive?: KeepaliveOptions;
   /**
    * The maximum number of concurrent calls on one connection, or 0 for no limit. Default {@link DEFAULT_STREAMS_PER_CONNECTION_MAX}.
@@ -178,7 +178,7 @@ export class GrpcServer implements AsyncDisposable {
     const { clock, nonGrpcHandler, isOriginAllowed, onBug } = this.dependencies;
     this.#sessions.add(session);
     this.dependencies.slowReaders?.add(session, session);
-    keepAlive(session, this.options.keepalive ?? KEEPALIVE, clock, isEncrypted);
+    keepAlive(session, this.options.keepalive ?? DEFAULT_KEEPALIVE, clock, isEncrypted);
     session.on("close", () => this.#sessions.delete(session));
     session.on("limit", (limit: Http2Limit) => this.dependencies.limitReached?.(limit));
     if (onBug !== undefined) session.on("bug", onBug);

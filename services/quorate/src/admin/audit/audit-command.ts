@@ -5,14 +5,14 @@ import { Command, Option } from "commander";
 import { BrokerConnection } from "../backup/broker-connection";
 import { argToBytes } from "../../terminal/arg-bytes";
 import { usageError } from "../../terminal/command-error";
-import { brokerOptions, type OutputFlags } from "../../connection/cluster-command";
+import { addBrokerOptions, type OutputFlags } from "../../connection/cluster-command";
 import { entryLine } from "./audit-output";
 import { type AuditSource, fileSource } from "./sources";
 import { findEntries } from "./find-entries";
 import { gatewaySource } from "./gateway-source";
 import { parseSinceFlag } from "../inspect/inspection-flags";
 import { textLine } from "../../output/output-format";
-import { wholeNumber } from "../../terminal/whole-number";
+import { parseWholeNumber } from "../../terminal/whole-number";
 
 interface AuditFlags extends Omit<OutputFlags, "key"> {
   readonly key?: Uint8Array;
@@ -28,7 +28,7 @@ interface AuditFlags extends Omit<OutputFlags, "key"> {
 
 /** `quorate audit`: who did what to which keys. */
 export function auditCommand(): Command {
-  return brokerOptions(new Command("audit"))
+  return addBrokerOptions(new Command("audit"))
     .description("show who did what to which keys, by the audit logs of all members")
     .option(
       "--key <key>",
@@ -90,6 +90,6 @@ function toQuery({ key, prefix, user, operation, denied, since, limit }: AuditFl
     ...(operation !== undefined && { operation }),
     ...(denied === true && { denied }),
     ...(since !== undefined && { since: new Date(parseSinceFlag(since, now)).toISOString() }),
-    limit: wholeNumber("--limit", limit, { min: 1 }),
+    limit: parseWholeNumber("--limit", limit, { min: 1 }),
   };
 }

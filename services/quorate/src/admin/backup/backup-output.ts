@@ -9,7 +9,7 @@ import type { AgentStatus, BackupSummary } from "@quorate/backup-agent";
 import { hexId } from "@quorate/base";
 import { durationText, sizeText } from "@quorate/inspection";
 import { jsonLine, table, type JsonObject } from "../../output/output-format";
-import { secondText } from "../../terminal/time-text";
+import { isoTimeWithoutMs } from "../../terminal/time-text";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -54,7 +54,7 @@ export function renderBackups(
       manifest.id,
       manifest.kind,
       String(manifest.revision),
-      secondText(manifest.createdAt),
+      isoTimeWithoutMs(manifest.createdAt),
       ageText(now - manifest.createdAt),
       sizeText(manifest.data.bytes),
       manifest.kind === "full" ? String(manifest.keys) : "-",
@@ -70,11 +70,11 @@ export function renderStatus(status: AgentStatus, now: number, isJson: boolean):
   const { active, standby, target, running, late, lastSuccessAt, lastFailure, last, next, lagMs } = status;
   const { unconfirmed, lastVerification, histories, unusable } = status;
   const formatTime = (timeMs: number | undefined): string =>
-    timeMs === undefined ? "never" : `${secondText(timeMs)} (${ageText(now - timeMs)})`;
+    timeMs === undefined ? "never" : `${isoTimeWithoutMs(timeMs)} (${ageText(now - timeMs)})`;
   return table(
     ["FIELD", "VALUE"],
     [
-      ["active agent", `${active.name} ${active.id} since ${secondText(active.startedAt)}`],
+      ["active agent", `${active.name} ${active.id} since ${isoTimeWithoutMs(active.startedAt)}`],
       ["standby", standby.map(({ name, id }) => `${name} ${id}`).join(", ") || "none"],
       ["target", target],
       ["running", running ?? "nothing"],
@@ -92,7 +92,7 @@ export function renderStatus(status: AgentStatus, now: number, isJson: boolean):
       ["last backup", last === undefined ? "none" : summaryText(last)],
       [
         "last failure",
-        lastFailure === undefined ? "none" : `${secondText(lastFailure.at)}: ${lastFailure.reason}`,
+        lastFailure === undefined ? "none" : `${isoTimeWithoutMs(lastFailure.at)}: ${lastFailure.reason}`,
       ],
       ...(lastVerification === undefined
         ? []

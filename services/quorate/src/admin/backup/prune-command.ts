@@ -18,7 +18,7 @@ import { jsonLine, textLine, wantsJson } from "../../output/output-format";
 import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { confirm } from "../../terminal/confirm";
-import { secondText } from "../../terminal/time-text";
+import { isoTimeWithoutMs } from "../../terminal/time-text";
 import { historyTable } from "../restore/history-table";
 import { withBackupErrors, storeCommand, withRepository, type StoreFlags } from "./target-access";
 import { ProgressLine } from "../../terminal/progress-line";
@@ -186,7 +186,7 @@ function planText({ histories }: TargetContents, backupsToRemove: readonly Manif
   const lines = histories.flatMap(({ id, ownBackups }) => {
     const toRemove = ownBackups.filter((backup) => removalSet.has(backup));
     if (toRemove.length === 0) return [];
-    const timeSpanText = `${secondText(toRemove[0]!.createdAt)} to ${secondText(toRemove.at(-1)!.createdAt)}`;
+    const timeSpanText = `${isoTimeWithoutMs(toRemove[0]!.createdAt)} to ${isoTimeWithoutMs(toRemove.at(-1)!.createdAt)}`;
     const heading = `Of the history ${id}, remove ${countAndSizeText(toRemove)} from ${timeSpanText}, and keep ${ownBackups.length - toRemove.length}:`;
     return [heading, ...toRemove.map((backup) => `  ${backup.id}`)];
   });

@@ -2,7 +2,7 @@ import { PointUnavailableError, type BackupRepository, type Manifest } from "@qu
 import { CORRUPTION_CODES, recordVerification } from "@quorate/backup-agent";
 import { hasErrorCode } from "@quorate/base";
 import { readBrokerFirstLine } from "@quorate/transport-nats";
-import { choosesCluster, resolveClusterAddress } from "../../connection/cluster-resolver";
+import { hasExplicitCluster, resolveClusterAddress } from "../../connection/cluster-resolver";
 import { BrokerConnection } from "./broker-connection";
 import type { StoreFlags } from "./target-access";
 import { UnusableBackupsError } from "./verify-backups";
@@ -36,7 +36,7 @@ export async function reportVerification(
     )
       await recordOutcome(false, manifests);
   };
-  if (flags.from !== undefined && !choosesCluster(flags)) return void (await verification);
+  if (flags.from !== undefined && !hasExplicitCluster(flags)) return void (await verification);
   // Errors in reporting the outcome are ignored: backups are often verified while the cluster is down.
   await verification.then(
     // The handler below sets an exit code if the report fails, to force the process to exit. Otherwise it could hang, because the `nats` package never closes its socket to a hanging broker.

@@ -26,7 +26,7 @@ import {
   isEventPrefix,
   parseClusterName,
 } from "@quorate/protocol";
-import { repeatedList } from "../../terminal/repeated-list";
+import { parseRepeatedListFlag } from "../../terminal/repeated-list";
 import {
   accountFiles,
   importingAccounts,
@@ -114,18 +114,18 @@ export function brokerConfigCommand(): Command {
     .option(
       "--nodes <list>",
       "raft-nodes: NAME,NAME. NAME=ID limits a user to one --member-id, which rules out --auto-heal",
-      repeatedList,
+      parseRepeatedListFlag,
     )
     .option(
       "--members <list>",
       "quorate member processes that use these brokers: NAME,NAME, where members may share a name. NAME=ID limits a user to one member id",
-      repeatedList,
+      parseRepeatedListFlag,
     )
-    .option("--gateways <names>", "kv-gateways: NAME,NAME", repeatedList)
-    .option("--fanouts <names>", "watch-fanouts", repeatedList)
-    .option("--clients <names>", "applications", repeatedList)
-    .option("--admins <names>", "operators: they may change members and alarms as well", repeatedList)
-    .option("--backups <names>", "backup agents", repeatedList)
+    .option("--gateways <names>", "kv-gateways: NAME,NAME", parseRepeatedListFlag)
+    .option("--fanouts <names>", "watch-fanouts", parseRepeatedListFlag)
+    .option("--clients <names>", "applications", parseRepeatedListFlag)
+    .option("--admins <names>", "operators: they may change members and alarms as well", parseRepeatedListFlag)
+    .option("--backups <names>", "backup agents", parseRepeatedListFlag)
     .option("--any-client", "accept clients without credentials as applications")
     .option("--account <name>", "write the users for this account of the brokers")
     .option(
@@ -139,13 +139,13 @@ export function brokerConfigCommand(): Command {
     .option(
       "--importers <list>",
       "applications in other accounts: ACCOUNT=USER,... with a user's name or public key",
-      repeatedList,
+      parseRepeatedListFlag,
     )
     .option(
       "--events <list>",
       "who hears which changes: NAME=PREFIX,... with a client, admin or account. Users who are not named hear no changes. Later runs keep the list, until you give --events all",
       (value: string, earlier: string | undefined) =>
-        value === "all" || earlier === "all" ? value : repeatedList(value, earlier),
+        value === "all" || earlier === "all" ? value : parseRepeatedListFlag(value, earlier),
     )
     .action((flags: BrokerConfigFlags) => {
       process.stdout.write(writeBrokerConfig(flags, (line) => void process.stderr.write(`${line}\n`)));

@@ -8,7 +8,7 @@ import type { WrittenFile } from "./account-files";
 /** The permissions for the JWT of each user, by the user's name. */
 export type JwtUsers = Readonly<Record<string, PermissionLists>>;
 
-export const USERS_FILE = "jwt-permissions.json";
+export const JWT_PERMISSIONS_FILE = "jwt-permissions.json";
 
 /** The default of nats-server's `max_control_line`. */
 const DEFAULT_MAX_CONTROL_LINE_BYTES = 4096;
@@ -46,7 +46,7 @@ export function controlLineBytes(users: JwtUsers): number {
 
 export function usersFile(users: JwtUsers): WrittenFile {
   return {
-    name: USERS_FILE,
+    name: JWT_PERMISSIONS_FILE,
     text: `${JSON.stringify(users, undefined, 2)}\n`,
     instruction: "the permissions in each user's JWT",
   };

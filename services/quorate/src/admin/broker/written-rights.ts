@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { readSmallFile } from "@quorate/files";
 import { subjectMatches } from "@quorate/transport";
 import { CommandError } from "../../terminal/command-error";
-import { USERS_FILE, type JwtUsers } from "./operator-files";
+import { JWT_PERMISSIONS_FILE, type JwtUsers } from "./operator-files";
 
 /** What each user (`client-app`) or importing account (`account-A`) may do, such as `publish SUBJECT`. */
 export type Rights = ReadonlyMap<string, readonly string[]>;
@@ -19,13 +19,13 @@ const SHOWN_RIGHTS_MAX = 3;
  * @returns `undefined` if there are no such files.
  */
 export function readWrittenRights(outDir: string, ownAccount: string | undefined): Rights | undefined {
-  const [newestFile] = [USERS_FILE, "permissions.conf", "streams.txt"]
+  const [newestFile] = [JWT_PERMISSIONS_FILE, "permissions.conf", "streams.txt"]
     .map((name) => join(outDir, name))
     .filter((path) => existsSync(path))
     .sort((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs);
   if (newestFile === undefined) return undefined;
   const readRights = (path: string): Rights => parseRights(readSmallFile(path).toString(), ownAccount);
-  if (!newestFile.endsWith(USERS_FILE)) return readRights(newestFile);
+  if (!newestFile.endsWith(JWT_PERMISSIONS_FILE)) return readRights(newestFile);
   const streamsPath = join(outDir, "streams.txt");
   return new Map([...readJwtRights(newestFile), ...(existsSync(streamsPath) ? readRights(streamsPath) : [])]);
 }

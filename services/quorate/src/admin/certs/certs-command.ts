@@ -2,10 +2,10 @@ import { isIP } from "node:net";
 import { resolve, join } from "node:path";
 import { Command } from "commander";
 import { CommandError, usageError } from "../../terminal/command-error";
-import { repeatedList } from "../../terminal/repeated-list";
+import { parseRepeatedListFlag } from "../../terminal/repeated-list";
 import { CertificateDirectory, type CertificateOwner } from "./certificate-directory";
 import { shellQuote } from "../../terminal/command-name";
-import { wholeNumber } from "../../terminal/whole-number";
+import { parseWholeNumber } from "../../terminal/whole-number";
 
 interface DirectoryFlags {
   readonly dir: string;
@@ -51,12 +51,12 @@ function createCommand(): Command {
       (value: string, others: readonly string[]) => [...others, value],
       [],
     )
-    .option("--clients <names>", "clients: NAME,NAME. A name is also that of the user in etcd", repeatedList)
+    .option("--clients <names>", "clients: NAME,NAME. A name is also that of the user in etcd", parseRepeatedListFlag)
     .option("--days <days>", "how long new certificates are valid", DEFAULT_CERTIFICATE_DAYS)
     .option("--ca-days <days>", "how long a new CA is valid", DEFAULT_CA_DAYS)
     .action((flags: CreateFlags) => {
-      const validityDays = wholeNumber("--days", flags.days, VALIDITY_DAYS_RANGE);
-      const caValidityDays = wholeNumber("--ca-days", flags.caDays, VALIDITY_DAYS_RANGE);
+      const validityDays = parseWholeNumber("--days", flags.days, VALIDITY_DAYS_RANGE);
+      const caValidityDays = parseWholeNumber("--ca-days", flags.caDays, VALIDITY_DAYS_RANGE);
       const owners = plannedOwners(flags);
       const directory = new CertificateDirectory(flags.dir);
       for (const owner of owners) checkHosts(owner, directory);
@@ -78,7 +78,7 @@ function renewCommand(): Command {
     .argument("[names...]", "names of members and clients; default: all")
     .option("--days <days>", "how long the new certificates are valid", DEFAULT_CERTIFICATE_DAYS)
     .action((names: readonly string[], flags: DirectoryFlags & { readonly days: string }) => {
-      const validityDays = wholeNumber("--days", flags.days, VALIDITY_DAYS_RANGE);
+      const validityDays = parseWholeNumber("--days", flags.days, VALIDITY_DAYS_RANGE);
       const directory = openExistingDirectory(flags);
       for (const name of names) requireOwnersNamed(name, directory.owners);
       for (const owner of directory.owners.filter(({ name }) => names.length === 0 || names.includes(name))) {
@@ -104,7 +104,7 @@ function renewAuthorityCommand(): Command {
         directory.finishCaRotation();
         return print("Only the new CAs are trusted. Copy the directories to their machines.");
       }
-      directory.beginCaRotation(wholeNumber("--ca-days", flags.caDays, VALIDITY_DAYS_RANGE));
+      directory.beginCaRotation(parseWholeNumber("--ca-days", flags.caDays, VALIDITY_DAYS_RANGE));
       print(
         "Old and new CAs are trusted. Copy the directories to their machines, then run quorate certs renew, copy them again, and end with " +
           "quorate certs renew-ca --finish.",
@@ -195,7 +195,7 @@ function print(text: string): void {
 /**
  * The TLS flags of a member, each with the name of the matching file in the member's certificate directory.
  */
-export const MEMBER_FILES: readonly (readonly [flag: string, file: string])[] = [
+export const MEMBER_TLS_FILES: readonly (readonly [flag: string, file: string])[] = [
   ["--cert-file", "server.crt"],
   ["--key-file", "server.key"],
   ["--trusted-ca-file", "ca.crt"],
@@ -218,7 +218,7 @@ const CLIENT_TLS_FILES: readonly (readonly [flag: string, file: string])[] = [
 function optionsText({ kind, name }: Pick<CertificateOwner, "kind" | "name">, directory: string): string {
   const isMember = kind === "members";
   const command = isMember ? `quorate member --name ${shellQuote(name)}` : "etcdctl";
-  const files = isMember ? MEMBER_FILES : CLIENT_TLS_FILES;
+  const files = isMember ? MEMBER_TLS_FILES : CLIENT_TLS_FILES;
   const options = files.map(([flag, file]) => `${flag} ${shellQuote(join(resolve(directory), file))}`);
   // `--client-cert-auth` makes the member use the common name of a client certificate as the user name.
   if (isMember) options.push("--client-cert-auth");

@@ -33,7 +33,7 @@ export interface UndoableKey {
 }
 
 /** If no more than this many keys have changed, a separate undo command is suggested for each key. */
-export const SINGLE_KEYS_MAX = 5;
+export const SEPARATE_UNDO_KEYS_MAX = 5;
 
 /**
  * Filters the writes for `quorate changes`, and counts the shown and the omitted ones. Memory use doesn't
@@ -56,7 +56,7 @@ export class ChangeReport {
   beginsWithCreation = false;
   /**
    * The first keys that were modified or deleted, in the order of their changes. Holds at most
-   * {@link SINGLE_KEYS_MAX} + 1 keys, which is enough to tell whether that limit is exceeded.
+   * {@link SEPARATE_UNDO_KEYS_MAX} + 1 keys, which is enough to tell whether that limit is exceeded.
    */
   readonly undoableKeys = new Map<string, UndoableKey>();
 
@@ -113,7 +113,7 @@ export class ChangeReport {
     this.hasHidden ||= differences.some(({ isHidden }) => isHidden);
     if (action === "created") this.beginsWithCreation ||= this.undoableKeys.size === 0;
     else if (action === "modified" && this.#isSkippedByUndo(key)) return;
-    else if (this.undoableKeys.size <= SINGLE_KEYS_MAX && !this.undoableKeys.has(key))
+    else if (this.undoableKeys.size <= SEPARATE_UNDO_KEYS_MAX && !this.undoableKeys.has(key))
       this.undoableKeys.set(key, { key: copyBytes(keyBytes), revision });
   }
 

@@ -3,9 +3,9 @@ import { existsSync } from "node:fs";
 import { hideQuotedCredentials } from "@quorate/base";
 import type { QuorateClient } from "@quorate/client";
 import type { Command } from "commander";
-import { clusterCommand, exactOption, keyOptions, type OutputFlags } from "../../connection/cluster-command";
+import { clusterCommand, exactOption, addKeyRangeOptions, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
-import { differenceOptions, type DifferenceFlags } from "../../output/differences";
+import { addDifferenceOptions, type DifferenceFlags } from "../../output/differences";
 import { renderInChunks, textLines, wantsJson } from "../../output/output-format";
 import { printChunks } from "../../output/print-chunks";
 import { CommandError, usageError } from "../../terminal/command-error";
@@ -14,7 +14,7 @@ import { argToBytes } from "../../terminal/arg-bytes";
 import type { BackupChoice } from "../restore/restore-flags";
 import { parseMoment } from "../past/as-of";
 import { findBackupsToRead } from "../past/find-backups";
-import { isReadable } from "../past/cluster-reads";
+import { isRevisionReadable } from "../past/cluster-reads";
 import { fetchRevisionTimes } from "../past/past-keys";
 import { isSnapshotFile, Snapshot } from "../past/snapshot";
 import { requireOwnSnapshot } from "../past/snapshot-origin";
@@ -42,8 +42,8 @@ interface RunContext {
 }
 
 export function changesCommand(): Command {
-  return differenceOptions(
-    keyOptions(clusterCommand("changes"))
+  return addDifferenceOptions(
+    addKeyRangeOptions(clusterCommand("changes"))
       .description("show what has changed, when and by whom, with the differences of each change")
       .argument(
         "[key]",
@@ -217,7 +217,7 @@ async function* readChangesFromSnapshot(context: RunContext): AsyncGenerator<Pas
     throw usageError(
       `--until ${span.until} is before the snapshot, which has revision ${snapshot.revision}.`,
     );
-  if (!(await isReadable(span.until, selection, client)))
+  if (!(await isRevisionReadable(span.until, selection, client)))
     throw new CommandError(`Revision ${span.until} is compacted. Give a later --until, or leave it out.`);
   printToStderr(
     context,

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { rewriteCommandLine } from "../../terminal/rewrite-command-line";
 import { bytesToArg } from "../../terminal/arg-bytes";
-import { SINGLE_KEYS_MAX, type ChangeReport, type UndoableKey } from "./change-report";
+import { SEPARATE_UNDO_KEYS_MAX, type ChangeReport, type UndoableKey } from "./change-report";
 import type { ChangeSelection, SelectionFlags } from "./change-selection";
 
 export interface UndoAdvice {
@@ -56,7 +56,7 @@ export function undoAdvice(
   if (firstUndoableKey === undefined) return adviceForSelectedKeys([]);
   const isFilteredByKindOrName = (flags.kind ?? flags.name) !== undefined;
   const isWholeStore = key === undefined && flags.kubernetesNamespace === undefined;
-  if ((isFilteredByKindOrName || isWholeStore) && undoableKeys.size <= SINGLE_KEYS_MAX)
+  if ((isFilteredByKindOrName || isWholeStore) && undoableKeys.size <= SEPARATE_UNDO_KEYS_MAX)
     return adviceForSelectedKeys(
       [...undoableKeys.values()].map((undoableKey) => buildUndeleteCommand([], undoableKey.key, undoableKey)),
     );

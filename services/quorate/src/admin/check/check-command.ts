@@ -24,7 +24,7 @@ import {
   runChecks,
 } from "@quorate/member";
 import { exitCodeOf, parseFindingsFormat, renderFindings } from "./check-output";
-import { wholeNumber } from "../../terminal/whole-number";
+import { parseWholeNumber } from "../../terminal/whole-number";
 
 const DEFAULT_FSYNC_MEASUREMENT_MS = 1000;
 
@@ -81,7 +81,7 @@ export function checkProgram(): Command {
     .argument("[process and its flags...]")
     .action(async (args: readonly string[], flags: { readonly output: string; readonly syncMs: string }) => {
       const format = parseFindingsFormat(flags.output);
-      const fsyncMeasurementMs = wholeNumber("--sync-ms", flags.syncMs.trim() || "0", { max: 60_000 });
+      const fsyncMeasurementMs = parseWholeNumber("--sync-ms", flags.syncMs.trim() || "0", { max: 60_000 });
       const [firstArg = ""] = args;
       const startsWithServiceName = Object.keys(CHECK_PLANNERS).includes(firstArg);
       const service = startsWithServiceName ? (firstArg as CheckPlan["service"]) : "member";

@@ -3,7 +3,7 @@ import type { Alarm, Member, MemberStatus } from "@quorate/client";
 import {
   backupLagText,
   backupProblems,
-  FAULT_TOLERANCE,
+  FAULT_TOLERANCE_SUBJECT,
   assessFaultTolerance,
   isUp,
   memoryText,
@@ -172,7 +172,7 @@ function faultToleranceFindings(overview: Overview): Finding[] {
   if (assessQuorum(overview.members).margin <= 0 || singleServiceProblem(overview)) return [];
   const { text } = assessFaultTolerance(overview);
   // This finding is "ok" even if a voter is down, because `majorityFinding` warns about that.
-  return [ok(FAULT_TOLERANCE, text)];
+  return [ok(FAULT_TOLERANCE_SUBJECT, text)];
 }
 
 /** Returns true if the member has started, but this command can't learn its state. That is so if the member has no gateway of its own to query, and no cluster overview lists it. */

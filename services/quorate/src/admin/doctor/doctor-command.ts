@@ -17,7 +17,7 @@ import { BrokerConnection, NoAgentError } from "../backup/broker-connection";
 import { exitCodeOf, renderFindings } from "../check/check-output";
 import { CommandError } from "../../terminal/command-error";
 import { lacksInspection } from "../inspect/inspection-flags";
-import { readGauges } from "../inspect/quota-gauges";
+import { readQuotaGauges } from "../inspect/quota-gauges";
 import { clusterAdvice } from "../../connection/cluster-advice";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { resolveEndpointFlags, findInstallation } from "../../connection/cluster-resolver";
@@ -179,7 +179,7 @@ async function examineCluster(
         ),
   ]);
   // The overview includes quotas only for root. For other users, list the quotas that they may see.
-  const quotaFindings = overview?.details?.quotas ? [] : fullQuotaProblems(await readGauges(client));
+  const quotaFindings = overview?.details?.quotas ? [] : fullQuotaProblems(await readQuotaGauges(client));
   const securityCheckFindings = securityFindings({
     hasUsers: await isAuthEnabled(client),
     gateways: overview?.details?.gateways,

@@ -6,7 +6,7 @@ import type { Finding } from "@quorate/options";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { withClient } from "../../connection/connection";
 import { withEtcdctlVariables } from "../../endpoints/endpoint-settings";
-import { runningCopy } from "../running-copy";
+import { describeRunningCopy } from "../running-copy";
 import { probeTls } from "./handshake";
 
 /** The result of a status request to a client address. */
@@ -103,7 +103,7 @@ export async function splitBrainProblem(
   requestOverview: (url?: string) => Promise<Overview | undefined>,
 ): Promise<Problem | undefined> {
   const { clusterId, leaderId, term } = connectedMemberResponses.status;
-  const connectedMemberData = runningCopy(connectedMemberResponses.status, connectedMemberResponses.overview);
+  const connectedMemberData = describeRunningCopy(connectedMemberResponses.status, connectedMemberResponses.overview);
   const connectedClusterLeader = leaderWithMajority(connectedMemberResponses.overview);
   const describeConflict = async ({ url, status }: StatusProbe): Promise<string | undefined> => {
     if (status === undefined) return undefined;
@@ -111,7 +111,7 @@ export async function splitBrainProblem(
     if (status.clusterId === clusterId && status.leaderId === leaderId && status.term === term)
       return undefined;
     const overview = await requestOverview(url);
-    const probedMemberData = runningCopy(status, overview);
+    const probedMemberData = describeRunningCopy(status, overview);
     if (!isSameCluster(probedMemberData.lineage, connectedMemberData.lineage))
       return `${url} answers for cluster ${hexId(status.clusterId)}, ${RELATION_TEXTS[compareCopies(probedMemberData, connectedMemberData)]}`;
     // Two separate clusters can have the same identity, if all disks were cloned or if the identity has no random nonce. So also look for a second leader. It proves a split brain only if it has a majority. Without one, it may be a deposed leader that is about to step down.

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { requireQuorum, withRetries, forEachConcurrently } from "../../connection/retries";
 import { argToBytes } from "../../terminal/arg-bytes";
 import { ProgressLine } from "../../terminal/progress-line";
-import { clusterCommand, exactOption, keyOptions, type OutputFlags } from "../../connection/cluster-command";
+import { clusterCommand, exactOption, addKeyRangeOptions, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, renderCounts } from "../../output/output-format";
 import { keyRange, refusePrefixAsKey, type KeyFlags } from "../../client/range-flags";
@@ -26,7 +26,7 @@ import { OutputFile, type Output } from "./output-file";
 import { readQuotas } from "./read-quotas";
 import { readUsers } from "./read-users";
 import { printWarning } from "../../output/print-warning";
-import { wholeNumber } from "../../terminal/whole-number";
+import { parseWholeNumber } from "../../terminal/whole-number";
 
 interface ExportFlags extends OutputFlags, KeyFlags {
   readonly rev?: string;
@@ -44,7 +44,7 @@ interface ExportSummary {
 
 /** `quorate export`: writes keys at one revision as lines of JSON, which `quorate import` reads. */
 export function exportCommand(): Command {
-  return keyOptions(clusterCommand("export").argument("[key]", "", argToBytes))
+  return addKeyRangeOptions(clusterCommand("export").argument("[key]", "", argToBytes))
     .description("write all keys or a range of keys at one revision as lines of JSON")
     .addOption(exactOption())
     .option("--rev <revision>", "the revision; default: the newest")
@@ -52,7 +52,7 @@ export function exportCommand(): Command {
     .option("--force", "replace an existing file")
     .action(async (key: Uint8Array | undefined, flags: ExportFlags) => {
       const range = exportedRange(key, flags);
-      const revision = wholeNumber("--rev", flags.rev);
+      const revision = parseWholeNumber("--rev", flags.rev);
       await withClient(flags, (client) =>
         exportTo(flags, async (output) => {
           await requireQuorum(client);

@@ -12,7 +12,7 @@ import {
 } from "@quorate/client";
 import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";
 import { CommandError } from "../../terminal/command-error";
-import { leaseText } from "../../output/lease-output";
+import { formatLeaseId } from "../../output/lease-output";
 import type { CurrentKey, ImportedLease } from "./import-source";
 import { withRetries } from "../../connection/retries";
 
@@ -94,7 +94,7 @@ export class ImportTarget {
   async renew({ id }: ImportedLease): Promise<void> {
     const { ttlSeconds } = await withRetries((options) => this.client.keepAliveOnce(id, options));
     if (ttlSeconds <= 0)
-      throw new CommandError(`Lease ${leaseText(id)} has ended during the import. Import again`);
+      throw new CommandError(`Lease ${formatLeaseId(id)} has ended during the import. Import again`);
   }
 
   async put(keys: readonly CurrentKey[]): Promise<void> {
@@ -168,5 +168,5 @@ function describeMismatch(expected: CurrentKey, actual: KeyValue | undefined): s
   if (actual === undefined) return "is missing";
   if (!equalBytes(actual.value, expected.value)) return "has another value";
   if (actual.lease === expected.lease) return undefined;
-  return `is attached to lease ${leaseText(actual.lease)}, not to ${leaseText(expected.lease)}`;
+  return `is attached to lease ${formatLeaseId(actual.lease)}, not to ${formatLeaseId(expected.lease)}`;
 }

@@ -3,7 +3,7 @@ import { isAbsolute } from "node:path";
 import { fileURLToPath } from "node:url";
 import { s3AddressProblem } from "@quorate/backup";
 import { messageOf } from "@quorate/base";
-import { addressProblem } from "@quorate/witness";
+import { whyAddressIsInvalid } from "@quorate/witness";
 import type { ClusterPlan, PlannedMember } from "../../installation/admin-files";
 import { LOCAL_BACKUPS_DIRECTORY } from "../../installation/layout";
 import { usageError } from "../../terminal/command-error";
@@ -133,7 +133,7 @@ function canonicalHost(host: string): string {
 
 function checkWitnessAndBackupAddresses(witness: string | undefined, backupTarget: string | undefined): void {
   const witnessProblem =
-    witness === undefined ? undefined : (addressProblem(witness) ?? bucketProblem(witness));
+    witness === undefined ? undefined : (whyAddressIsInvalid(witness) ?? bucketProblem(witness));
   if (witnessProblem !== undefined) throw usageError(`--witness is invalid: ${witnessProblem}.`);
   const backupTargetProblem = backupTarget === undefined ? undefined : findBackupTargetProblem(backupTarget);
   if (backupTargetProblem !== undefined)

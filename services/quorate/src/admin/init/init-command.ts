@@ -4,7 +4,7 @@ import { AdminFiles, ADMINISTRATOR_NAME, type ClusterPlan } from "../../installa
 import { LOCAL_BACKUPS_DIRECTORY } from "../../installation/layout";
 import { usageError } from "../../terminal/command-error";
 import { shellQuote } from "../../terminal/command-name";
-import { repeatedList } from "../../terminal/repeated-list";
+import { parseRepeatedListFlag } from "../../terminal/repeated-list";
 import { plannedLogins } from "../broker/broker-config-command";
 import { plannedOwners } from "../certs/certs-command";
 import { ClusterDirectory } from "./cluster-directory";
@@ -44,7 +44,7 @@ export function initCommand(): Command {
     .option(
       "--forget <names>",
       "machines that are gone for good: NAME,NAME. Their files are deleted",
-      repeatedList,
+      parseRepeatedListFlag,
     )
     .option(
       "--witness <address>",
@@ -62,7 +62,7 @@ export function initCommand(): Command {
       "--s3-credentials <file>",
       "a file like ~/.aws/credentials, whose default profile the machines use",
     )
-    .option("--clients <names>", `applications: NAME,NAME (default: ${DEFAULT_APPLICATION_NAME})`, repeatedList)
+    .option("--clients <names>", `applications: NAME,NAME (default: ${DEFAULT_APPLICATION_NAME})`, parseRepeatedListFlag)
     .option("--cluster <name>", `the cluster's name (default: ${CLUSTER_DEFAULT})`)
     .option("--out <dir>", "the directory to write", "cluster")
     .action(async (flags: InitFlags) => {

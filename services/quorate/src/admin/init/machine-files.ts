@@ -2,7 +2,7 @@ import { isIPv6 } from "node:net";
 import type { ClusterPlan, PlannedMember } from "../../installation/admin-files";
 import {
   DATA_DIRECTORY,
-  dropInPath,
+  systemdDropInPath,
   LOCAL_BACKUPS_DIRECTORY,
   MEMBER_UNITS,
   PORTS,
@@ -11,7 +11,7 @@ import {
   urlOf,
 } from "../../installation/layout";
 import { shellQuote } from "../../terminal/command-name";
-import { MEMBER_FILES } from "../certs/certs-command";
+import { MEMBER_TLS_FILES } from "../certs/certs-command";
 import { localDirectoryOf } from "./cluster-plan";
 
 /** Environment variables by name. A variable whose value is `undefined` is left out of the file. */
@@ -76,7 +76,7 @@ function memberSettings(plan: ClusterPlan, member: PlannedMember, configDir: str
   const wildcardHosts = [member.hosts.some((host) => isIPv6(host)) ? "::" : "0.0.0.0"];
   const initialMembers = [...plan.members, ...plan.forgotten].filter(({ isInitial }) => isInitial);
   const otherMembers = plan.members.filter(({ name }) => name !== member.name);
-  const tlsFileVariables = MEMBER_FILES.map(([flag, file]): [string, string] => [
+  const tlsFileVariables = MEMBER_TLS_FILES.map(([flag, file]): [string, string] => [
     `ETCD_${flag.slice(2).replaceAll("-", "_").toUpperCase()}`,
     `${configDir}/${SECRET_FILE_NAMES.tls}/${file}`,
   ]);
@@ -158,7 +158,7 @@ if grep -qs '^ETCD_NAME=' ${configDir}/member.env && ! grep -qxF 'ETCD_NAME="${m
   echo "This machine has the files of another member in ${configDir}. If that was a mistake, delete them first." >&2
   exit 1
 fi
-drop_in=${dropInPath("$unit")}
+drop_in=${systemdDropInPath("$unit")}
 # Each cluster has a key of its own, and the installed one may be its last copy. After a rotation, the new file has it in a later line.
 keys_in() { sed 's/#.*//' "$1" 2>/dev/null | grep -aoiE '[0-9a-f]{64}'; }
 has_key_of() { cmp -s ${SECRET_FILE_NAMES.backupKey} "$1" || keys_in ${SECRET_FILE_NAMES.backupKey} | grep -qixF "$(keys_in "$1" | head -n 1)"; }
@@ -181,7 +181,7 @@ done
 # An empty member lists the backups, so it must reach them as the agent does. With the prefix, these settings don't count for the witness.
 grep -shE '^(AWS_[A-Z0-9_]+|NODE_EXTRA_CA_CERTS|(HTTPS?|NO)_PROXY|(https?|no)_proxy)=' /etc/quorate/backup-agent-${memberName}.env | sed 's/^/BACKUP_/' >>${configDir}/member.env
 install -D -m 644 member.conf "$drop_in"
-install -D -m 644 backup-agent.conf ${dropInPath(`backup-agent@${memberName}`)}
+install -D -m 644 backup-agent.conf ${systemdDropInPath(`backup-agent@${memberName}`)}
 systemctl daemon-reload
 
 # The units can't create these, because the rest of the file system is read-only for them.

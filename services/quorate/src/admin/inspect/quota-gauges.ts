@@ -8,7 +8,7 @@ const QUOTAS_UNSUPPORTED_CODES: readonly string[] = ["UNIMPLEMENTED", "FAILED_PR
  * Returns the usage of each quota limit that the user may see, sorted by utilization, highest first. Returns
  * an empty list for etcd, which has no quotas.
  */
-export async function readGauges(client: QuorateClient): Promise<QuotaGauge[]> {
+export async function readQuotaGauges(client: QuorateClient): Promise<QuotaGauge[]> {
   try {
     const quotas = await client.quotas.list();
     return sortByUtilization(

@@ -23,7 +23,7 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { withClient } from "../../connection/connection";
 import { explainIfEtcd } from "./inspection-flags";
 import { wantsJson, textLines } from "../../output/output-format";
-import { wholeNumber } from "../../terminal/whole-number";
+import { parseWholeNumber } from "../../terminal/whole-number";
 
 interface TopFlags extends OutputFlags {
   readonly once?: boolean;
@@ -45,7 +45,7 @@ export function topCommand(): Command {
     )
     .action(async (flags: TopFlags) => {
       const isJson = wantsJson(flags);
-      const rowsMax = wholeNumber("--limit", flags.limit, { min: 1, max: RANKING_ROWS_MAX });
+      const rowsMax = parseWholeNumber("--limit", flags.limit, { min: 1, max: RANKING_ROWS_MAX });
       const fetchScreenLines = async (client: QuorateClient): Promise<string[]> => {
         const overview = await client.inspection.overview().catch(explainIfEtcd);
         if (overview.details === undefined)

@@ -21,9 +21,9 @@ import { argToBytes } from "../../terminal/arg-bytes";
 import { withClient } from "../../connection/connection";
 import { wantsJson, table, textLine } from "../../output/output-format";
 import { printIfTerminal, withProgress } from "../../terminal/progress-line";
-import { readGauges } from "./quota-gauges";
+import { readQuotaGauges } from "./quota-gauges";
 import { explainIfEtcd } from "./inspection-flags";
-import { wholeNumber } from "../../terminal/whole-number";
+import { parseWholeNumber } from "../../terminal/whole-number";
 
 interface UsageFlags extends OutputFlags {
   readonly depth: string;
@@ -52,8 +52,8 @@ export function usageCommand(): Command {
     .action(async (prefix: Uint8Array | undefined, flags: UsageFlags) => {
       const isJson = wantsJson(flags);
       const treeOptions = {
-        depthMax: wholeNumber("--depth", flags.depth, { min: 1, max: PREFIX_DEPTH_MAX }),
-        entriesMax: wholeNumber("--limit", flags.limit, { min: 1, max: LINES_PER_PREFIX_MAX }),
+        depthMax: parseWholeNumber("--depth", flags.depth, { min: 1, max: PREFIX_DEPTH_MAX }),
+        entriesMax: parseWholeNumber("--limit", flags.limit, { min: 1, max: LINES_PER_PREFIX_MAX }),
         order: flags.sortBy,
       };
       const callOptions =
@@ -70,7 +70,7 @@ export function usageCommand(): Command {
         const { name } = rows[0]!;
         // Show the quotas inside the requested prefix, and also those of enclosing prefixes, which limit this
         // prefix too.
-        const quotas = (await readGauges(client))
+        const quotas = (await readQuotaGauges(client))
           .filter(
             (quota) =>
               quota.kind === "prefix" && (quota.name.startsWith(name) || name.startsWith(quota.name)),

@@ -6,7 +6,7 @@ import { recoverMember, RecoveryRefusedError } from "@quorate/member-directory";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { clusterCommand, consistencyOption, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
-import { renderAddition, renderChange, renderMembers, renderStatus } from "./member-output";
+import { renderMemberAddition, renderMembershipChange, renderMembers, renderStatus } from "./member-output";
 import { isSerializable } from "../../client/range-flags";
 import { jsonLine, parseOutputFormat, textLine } from "../../output/output-format";
 import type { HexFlags } from "../../output/simple-text";
@@ -29,7 +29,7 @@ export function memberCommand(): Command {
 }
 
 /** Builds the subcommands `member add`, `remove`, `promote` and `update`. */
-export function memberChangeCommands(renderAddResult: typeof renderAddition = renderAddition): Command[] {
+export function memberChangeCommands(renderAddResult: typeof renderMemberAddition = renderMemberAddition): Command[] {
   return [
     memberAddCommand(renderAddResult),
     membershipChangeCommand(
@@ -93,7 +93,7 @@ export function moveLeaderCommand(): Command {
     });
 }
 
-function memberAddCommand(render: typeof renderAddition): Command {
+function memberAddCommand(render: typeof renderMemberAddition): Command {
   return clusterCommand("add")
     .description("add a member, and show the variables for its start")
     .argument("<name>", "name of the member")
@@ -155,7 +155,7 @@ function membershipChangeCommand(
       await printCall(
         flags,
         (client, options) => applyChange(client.membership, id, options, flags),
-        (result, format) => renderChange(id, pastTenseVerb, result, format),
+        (result, format) => renderMembershipChange(id, pastTenseVerb, result, format),
       );
     });
 }

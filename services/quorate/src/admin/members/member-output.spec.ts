@@ -1,5 +1,5 @@
 import type { MemberStatus } from "@quorate/client";
-import { renderAddition, renderStatus } from "./member-output";
+import { renderMemberAddition, renderStatus } from "./member-output";
 import type { OutputFormat } from "../../output/output-format";
 
 const STATUS: MemberStatus = {
@@ -52,7 +52,7 @@ describe("the output of member add", () => {
     cluster?: string,
   ): string => {
     const members = [...started.map((name, at) => memberOf(BigInt(at + 1), name)), member];
-    return Buffer.from(renderAddition("new", { header, member, members, cluster }, "simple")).toString();
+    return Buffer.from(renderMemberAddition("new", { header, member, members, cluster }, "simple")).toString();
   };
 
   it("has a whole command for the start", () => {

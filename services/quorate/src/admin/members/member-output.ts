@@ -122,9 +122,9 @@ export type NamedAddition = MemberAddition & { readonly cluster?: string | undef
  * Formats the result of `member add`. The first line is the same as etcdctl's. The printed environment
  * variables are for starting a raft-node, which also needs the cluster name, a broker and a data directory.
  */
-export function renderAddition(newMemberName: string, addition: NamedAddition, format: OutputFormat): Uint8Array {
+export function renderMemberAddition(newMemberName: string, addition: NamedAddition, format: OutputFormat): Uint8Array {
   const { header, member, members } = addition;
-  if (format !== "simple") return renderChange(member.id, "", addition, format, member);
+  if (format !== "simple") return renderMembershipChange(member.id, "", addition, format, member);
   return textLines([
     `Member ${paddedId(member.id)} added${member.isLearner ? " as learner" : ""} to cluster ${paddedId(header.clusterId)}`,
     "",
@@ -156,7 +156,7 @@ function startCommandLines(newMemberName: string, addition: NamedAddition): stri
     `The variables are for a raft-node. \`${commandName()} member\` finds its ids by itself. Start it with an empty directory${tokenHint}:`,
     `  ${commandName()} member --name ${shellQuote(newMemberName)} --initial-cluster-token ${cluster ?? "TOKEN"} --initial-cluster-state existing \\`,
     `    --initial-advertise-peer-urls ${shellQuote(member.peerUrls.join())} --listen-peer-urls ${shellQuote(member.peerUrls.join())} \\`,
-    `    --initial-cluster ${shellQuote(initialCluster(newMemberName, addition))}`,
+    `    --initial-cluster ${shellQuote(initialClusterValue(newMemberName, addition))}`,
   ];
 }
 
@@ -176,7 +176,7 @@ export function quorumWarning(newMemberName: string, members: readonly Member[])
 }
 
 /** Returns the value of `--initial-cluster` for a new member, as etcdctl prints it. */
-export function initialCluster(name: string, { member, members }: MemberAddition): string {
+export function initialClusterValue(name: string, { member, members }: MemberAddition): string {
   return members
     .flatMap((listedMember) =>
       listedMember.peerUrls.map(
@@ -192,7 +192,7 @@ export function initialCluster(name: string, { member, members }: MemberAddition
  *
  * @param pastTenseVerb The change in etcdctl's words, such as "removed from".
  */
-export function renderChange(
+export function renderMembershipChange(
   changedMemberId: bigint,
   pastTenseVerb: string,
   { header, members }: MembershipChange,

@@ -14,7 +14,7 @@ import { openRestorePoint, type OpenRestorePoint } from "../restore/restore-poin
 import { tuneForBulkData } from "../bulk-data";
 import { RowProgress } from "../restore/row-progress";
 import { currentHeader, ignoreErrorCode, type KeySelection } from "./cluster-reads";
-import { isInPast, findOwnPastHistories, type OwnPast } from "./own-past";
+import { isOwnPastState, findOwnPastHistories, type OwnPast } from "./own-past";
 
 /** The revision at which the keys were read. */
 export interface KeyPage {
@@ -117,12 +117,12 @@ export async function openOwnBackup(
   await using cleanupStack = new AsyncDisposableStack();
   const restorePoint = cleanupStack.use(await openOwnRestorePoint(backupChoice, findOwnPast, isRestoreSourceUnknown));
   const ownPastHistories = findOwnPast(restorePoint.histories);
-  const sampleUnchangedSinceBackup = (await liveSample(range, client)).filter(
+  const sampleUnchangedSinceBackup = (await sampleLiveKeys(range, client)).filter(
     ({ modRevision }) => modRevision <= restorePoint.point.revision,
   );
   const checkOrigin = (lookUp: KeyLookup): void => {
     const matchesSample = sampleUnchangedSinceBackup.every((live) => isSameVersion(live, lookUp(live.key)));
-    if (matchesSample && isInPast(ownPastHistories, restorePoint)) return;
+    if (matchesSample && isOwnPastState(ownPastHistories, restorePoint)) return;
     const { id } = restorePoint.history;
     const warning = `These backups are of the history ${id}, which is not known to be this cluster's past`;
     if (
@@ -184,7 +184,7 @@ async function openOwnRestorePoint(
  *
  * @param revision The revision at which the keys are read. 0 means the newest.
  */
-export async function liveSample(
+export async function sampleLiveKeys(
   range: KeyRange,
   client: Pick<Client, "range">,
   revision = 0,

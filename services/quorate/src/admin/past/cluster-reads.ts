@@ -33,7 +33,7 @@ export async function currentHeader(
 }
 
 /** Returns false if the revision is compacted. */
-export async function isReadable(
+export async function isRevisionReadable(
   revision: number,
   selection: KeySelection,
   client: Client,

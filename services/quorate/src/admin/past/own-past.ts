@@ -43,7 +43,7 @@ export function findOwnPastHistories(
 }
 
 /** Returns true if a restore point is an earlier state of the running cluster, which means that it lies within one of `pastHistories`. */
-export function isInPast(pastHistories: readonly OwnPast[], { history, point }: RestorePlan): boolean {
+export function isOwnPastState(pastHistories: readonly OwnPast[], { history, point }: RestorePlan): boolean {
   return pastHistories.some(
     (pastHistory) => pastHistory.history === history && point.revision <= pastHistory.revision,
   );

@@ -7,11 +7,11 @@ import type { DeletedKey, QuorateClient } from "@quorate/client";
 import type { RevisionTime } from "@quorate/inspection";
 import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
-import { timeText } from "../../terminal/time-text";
+import { isoTimeText } from "../../terminal/time-text";
 import type { BackupChoice } from "../restore/restore-flags";
 import type { Moment } from "./as-of";
 import { backupPages, type KeyPage } from "./backup-pages";
-import { currentHeader, isReadable, ignoreErrorCode, type KeySelection } from "./cluster-reads";
+import { currentHeader, isRevisionReadable, ignoreErrorCode, type KeySelection } from "./cluster-reads";
 
 /** The selected keys as they were at some earlier point, from the history, the backups or a snapshot. */
 export interface PastKeys {
@@ -85,7 +85,7 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
   };
   let backupChoice: BackupChoice | undefined;
   const pagesAt = async (revision: number): Promise<AsyncIterable<KeyPage>> => {
-    if (!needsBackups && (await isReadable(revision, selection, client)))
+    if (!needsBackups && (await isRevisionReadable(revision, selection, client)))
       return historyPages(revision, selection, client);
     backupChoice ??= await findBackups(`Revision ${revision} is compacted`);
     return backupPages({ ...backupChoice, toRevision: `${revision}` }, selection, client);
@@ -93,13 +93,13 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
   if (
     historyPoint !== undefined &&
     !(isTimeInexact && hasBackups) &&
-    (await isReadable(historyPoint.revision, selection, client))
+    (await isRevisionReadable(historyPoint.revision, selection, client))
   ) {
     const warnings =
       historyPoint.knownUntil === undefined
         ? []
         : [
-            `The history knows that time only roughly, so this is the state of ${timeText(historyPoint.knownUntil)}. ` +
+            `The history knows that time only roughly, so this is the state of ${isoTimeText(historyPoint.knownUntil)}. ` +
               "For a later one, give a revision, or give --from: backups know each second.",
           ];
     return {
@@ -112,13 +112,13 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
   }
   backupChoice = await findBackups(
     historyPoint === undefined
-      ? `The history doesn't reach back to ${"time" in moment ? timeText(moment.time) : "that revision"}`
+      ? `The history doesn't reach back to ${"time" in moment ? isoTimeText(moment.time) : "that revision"}`
       : `Revision ${historyPoint.revision} is compacted`,
   );
   const revisionAtTime = isTimeInexact ? undefined : historyPoint?.revision;
   const restorePointFlags =
     "time" in moment
-      ? { toTime: timeText(moment.time), revisionAtTime }
+      ? { toTime: isoTimeText(moment.time), revisionAtTime }
       : { toRevision: `${moment.revision}` };
   const pages = withLatestRevision(backupPages({ ...backupChoice, ...restorePointFlags }, selection, client));
   return { source: "backups", pages, warnings: [], gaps: [], pagesAt };

@@ -12,8 +12,8 @@ import { everyKey, type KeyRange, type KeyValue, type QuorateClient } from "@quo
 import { decodeValue, decodeObject, REGISTRY_PREFIX, textAt } from "@quorate/kubernetes";
 import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
-import { isSameVersion, liveSample } from "./backup-pages";
-import { currentHeader, isReadable, ignoreErrorCode, type KeySelection } from "./cluster-reads";
+import { isSameVersion, sampleLiveKeys } from "./backup-pages";
+import { currentHeader, isRevisionReadable, ignoreErrorCode, type KeySelection } from "./cluster-reads";
 import type { Snapshot } from "./snapshot";
 
 export interface OriginEvidence {
@@ -87,7 +87,7 @@ export async function requireOwnSnapshot(
   const { revision: liveRevision } = await currentHeader(selection, client);
   // If the snapshot's revision isn't compacted, sample the cluster at that revision. Then keys that have
   // changed since can be compared too.
-  const isSnapshotRevisionReadable = await isReadable(snapshot.revision, selection, client);
+  const isSnapshotRevisionReadable = await isRevisionReadable(snapshot.revision, selection, client);
   const sampleRevision = isSnapshotRevisionReadable ? snapshot.revision : liveRevision;
   const kubeSystemKey = `${kubernetesPrefix}namespaces/kube-system`;
   const findNewestKeysIn = (range: KeyRange): Promise<Uint8Array[]> =>
@@ -95,7 +95,7 @@ export async function requireOwnSnapshot(
   const lastWrittenKeys =
     (await ignoreErrorCode("PERMISSION_DENIED", findNewestKeysIn(everyKey()))) ??
     (await findNewestKeysIn(selection.range));
-  const liveKeyValues = await liveSample(selection.range, client, sampleRevision, [
+  const liveKeyValues = await sampleLiveKeys(selection.range, client, sampleRevision, [
     kubeSystemKey,
     ...lastWrittenKeys,
   ]);

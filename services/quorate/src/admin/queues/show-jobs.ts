@@ -8,7 +8,7 @@ import { withClient } from "../../connection/connection";
 import { jsonLine, table, textLine, textLines, wantsJson, type JsonObject } from "../../output/output-format";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { shellQuote } from "../../terminal/command-name";
-import { wholeNumber } from "../../terminal/whole-number";
+import { parseWholeNumber } from "../../terminal/whole-number";
 import { queueNamed, warnIfMissing } from "./named-queue";
 
 const LISTED_DEAD_JOBS_MAX = 10_000;
@@ -29,7 +29,7 @@ export function jobsCommand(): Command {
     .action((queueName: string, flags: JobsFlags) => {
       const { state, after } = flags;
       const isJson = wantsJson(flags);
-      const limit = wholeNumber("--limit", flags.limit, { min: 1, max: PAGE_JOBS_MAX });
+      const limit = parseWholeNumber("--limit", flags.limit, { min: 1, max: PAGE_JOBS_MAX });
       const invalidCursorReason = cursorProblem(state, after);
       if (invalidCursorReason !== undefined) throw usageError(`--after ${invalidCursorReason}.`);
       return withClient(flags, async (client) => {
@@ -68,7 +68,7 @@ export function deadCommand(): Command {
     .action((queueName: string, flags: OutputFlags & { readonly limit: string }) => {
       const options = {
         isJson: wantsJson(flags),
-        limit: wholeNumber("--limit", flags.limit, { min: 1, max: LISTED_DEAD_JOBS_MAX }),
+        limit: parseWholeNumber("--limit", flags.limit, { min: 1, max: LISTED_DEAD_JOBS_MAX }),
       };
       return withClient(flags, (client) => printDeadJobs(queueName, options, client));
     });

@@ -28,9 +28,9 @@ import {
 } from "@quorate/member-directory";
 import type { OpenRestorePoint } from "../restore/restore-point";
 import { RowProgress } from "../restore/row-progress";
-import { finishRecovery, failRecovery, type ExpectedOutcome } from "./finish-recovery";
+import { finishRecovery, rethrowRecoveryError, type ExpectedOutcome } from "./finish-recovery";
 import { recordFormerVoters } from "./former-voters";
-import { NEXT_STEPS, printLines } from "./plan-lines";
+import { RECOVERY_NEXT_STEPS_TEXT, printLines } from "./plan-lines";
 import { logLockHolder } from "./survey";
 import { deleteWitnessObjects } from "./witness-lines";
 
@@ -71,7 +71,7 @@ export async function makeNewCluster(
       : "";
   printLines(
     `Recovered: ${plan.member.name} is the cluster now, at revision ${plan.revision}.${formerDataHint}`,
-    NEXT_STEPS,
+    RECOVERY_NEXT_STEPS_TEXT,
   );
 }
 
@@ -132,11 +132,11 @@ async function storeRestoreIntent(
       recoveryIntent,
       { ...backup.state, progress: rowProgress.progress },
       sourceLineage,
-    ).catch(failRecovery);
+    ).catch(rethrowRecoveryError);
   } else if (chosenCopy.quarantined === undefined) writeRestoreIntent(path, recoveryIntent);
   else
     await stageRecoveryFrom(chosenCopy.quarantined.directory, path, recoveryIntent, chosenCopy.lineage).catch(
-      failRecovery,
+      rethrowRecoveryError,
     );
   return { clusterId: parseHexId(recoveryIntent.clusterId), intentTime: 0 };
 }

@@ -13,7 +13,7 @@ import { CommandError, usageError } from "../../terminal/command-error";
 import { hasPendingRecovery } from "./finish-recovery";
 import { logLockHolder } from "./survey";
 
-export function readDirectory(path: string): RecoveryDirectory {
+export function readRecoveryDirectory(path: string): RecoveryDirectory {
   const dataDir = dataDirectoryHandle(path);
   return {
     path,
@@ -70,7 +70,7 @@ function requireReadable(directory: string, remedy = "Run the command as root, o
 }
 
 /** Returns the S3 settings with which the member in this data directory accesses its witness. */
-export function witnessFilesOf(directory: string): S3Files | undefined {
+export function findWitnessS3Files(directory: string): S3Files | undefined {
   const installedMember = readableMember();
   if (installedMember?.dataDir === directory) return installedMember.witnessFiles;
   try {

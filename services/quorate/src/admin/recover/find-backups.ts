@@ -12,14 +12,14 @@ import {
   type Manifest,
 } from "@quorate/backup";
 import { hideQuotedCredentials, messageOf, parseHexId, pushAll } from "@quorate/base";
-import { BACKUP, withDisplayName, type SurveyResponse } from "@quorate/lifecycle";
+import { BACKUP_COPY_NAME, withDisplayName, type SurveyResponse } from "@quorate/lifecycle";
 import type { ClusterIdentity } from "@quorate/lineage";
 import { readAnchor, dataDirectoryHandle } from "@quorate/member-directory";
 import { roleIn } from "@quorate/quorum";
 import { CommandError } from "../../terminal/command-error";
 import { resolveStoreAddress } from "../../connection/s3-settings";
 import { readBackupMembership, readBackupTerm } from "../restore/former-members";
-import { withPointFlags } from "../restore/refusal";
+import { commandWithPointFlags } from "../restore/refusal";
 import type { BackupChoice } from "../restore/restore-flags";
 import { NoReadableBackupError, openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
 import { knownTargets, type KnownTarget } from "./known-backups";
@@ -81,7 +81,7 @@ export async function findBackups(
   }
   return results.length > 0
     ? results
-    : [{ gap: { name: BACKUP, why: "no backups are known; give the store with --from" } }];
+    : [{ gap: { name: BACKUP_COPY_NAME, why: "no backups are known; give the store with --from" } }];
 }
 
 /**
@@ -96,12 +96,12 @@ function describeUnreadableTarget({ target, revision }: KnownTarget, error: unkn
   const shownTarget = hideQuotedCredentials(target);
   const reason = `${shownTarget}: ${messageOf(error).replace(/\.$/, "")}`;
   const hasNoBackups = error instanceof NoSuchBackupError && !(error instanceof NoReadableBackupError);
-  if (hasNoBackups && revision === undefined) return { gap: { name: BACKUP, why: reason } };
+  if (hasNoBackups && revision === undefined) return { gap: { name: BACKUP_COPY_NAME, why: reason } };
   const revisionText = revision === undefined ? "" : `, which reach revision ${revision} at least,`;
   const howToRead =
     `The backups in ${shownTarget}${revisionText} can't be read, and may have more. ` +
     "Make that target readable, give another one with --from, or give their key with --encryption-key-file.";
-  return { gap: { name: BACKUP, why: reason, howToRead } };
+  return { gap: { name: BACKUP_COPY_NAME, why: reason, howToRead } };
 }
 
 /** Returns the newest backup in a backup target. That backup may have been made by a clone of the cluster, which writes to the same target. In that case the result also has the newest backup of the local cluster, whose data are in `directories`. */
@@ -128,7 +128,7 @@ async function findBackupsInTarget(
     ...(encryptionKeyFile && { encryptionKeyFile }),
   };
   const unreadableBackups: FoundBackup[] = [];
-  const newestBackup = await openBackup(BACKUP, backupChoice, cleanupStack, localCluster).catch((error: unknown) => {
+  const newestBackup = await openBackup(BACKUP_COPY_NAME, backupChoice, cleanupStack, localCluster).catch((error: unknown) => {
     const plannerError = error instanceof CommandError ? error.cause : undefined;
     const fallbackPlan =
       plannerError instanceof PointUnavailableError ? plannerError.alternatives.at(-1) : undefined;
@@ -136,18 +136,18 @@ async function findBackupsInTarget(
     const { message: reason, doubt } = plannerError as PointUnavailableError;
     const howToRead =
       `${reason}. Give complete backups with --from, or their key with --encryption-key-file. ` +
-      `To take revision ${fallbackPlan.point.revision} of these, run \`${withPointFlags(fallbackPlan)}\`.`;
+      `To take revision ${fallbackPlan.point.revision} of these, run \`${commandWithPointFlags(fallbackPlan)}\`.`;
     unreadableBackups.push({
-      gap: { name: `newer-${BACKUP}`, why: reason, howToRead, highestRevision: doubt?.highestRevision },
+      gap: { name: `newer-${BACKUP_COPY_NAME}`, why: reason, howToRead, highestRevision: doubt?.highestRevision },
     });
-    return openBackup(BACKUP, { ...backupChoice, backup: fallbackPlan.point.id }, cleanupStack);
+    return openBackup(BACKUP_COPY_NAME, { ...backupChoice, backup: fallbackPlan.point.id }, cleanupStack);
   });
   const ownHistory = localCluster && historyOfCluster(newestBackup.point.histories, localCluster);
   if ((backup ?? history) !== undefined || ownHistory === newestBackup.point.history)
     return [newestBackup, ...unreadableBackups];
   const ownBackup = [...chainLinksById(ownHistory?.ownBackups ?? []).values()].at(-1)?.backup;
   if (ownBackup === undefined) return [newestBackup, ...unreadableBackups];
-  const name = `older-${BACKUP}`;
+  const name = `older-${BACKUP_COPY_NAME}`;
   const olderBackup = await openBackup(name, { ...backupChoice, backup: ownBackup.id }, cleanupStack).catch(
     (error: unknown) => ({
       gap: { name, why: messageOf(error) },

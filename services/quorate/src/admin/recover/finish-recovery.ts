@@ -1,5 +1,5 @@
 import { messageOf, parseHexId, pause } from "@quorate/base";
-import { lineageOf, OBSTACLE_TEXTS } from "@quorate/lifecycle";
+import { lineageOf, RECOVERY_OBSTACLE_TEXTS } from "@quorate/lifecycle";
 import { recoveryConfirmedAt } from "@quorate/lineage";
 import { applyRestoreIntent, readRestoreIntent, removeRestoreIntent } from "@quorate/member";
 import {
@@ -46,11 +46,11 @@ export async function finishRecovery(
   for (let waitedMs = 0; hasPendingRecovery(dataDir); await pause(POLL_INTERVAL_MS)) {
     memberDownMs = logLockHolder(directory) === undefined ? memberDownMs + POLL_INTERVAL_MS : 0;
     let attemptOutcome;
-    if (readRestoreIntent(directory)) attemptOutcome = await applyRestoreIntent(directory).catch(failRecovery);
+    if (readRestoreIntent(directory)) attemptOutcome = await applyRestoreIntent(directory).catch(rethrowRecoveryError);
     else if (memberDownMs < RESTART_TIMEOUT_MS) attemptOutcome = "locked" as const;
-    else attemptOutcome = await recoverInPlace(dataDir).catch(failRecovery);
+    else attemptOutcome = await recoverInPlace(dataDir).catch(rethrowRecoveryError);
     if (typeof attemptOutcome === "object" && attemptOutcome.obstacle !== undefined)
-      failureHint = `The reason: ${OBSTACLE_TEXTS[attemptOutcome.obstacle]}. Run the command again`;
+      failureHint = `The reason: ${RECOVERY_OBSTACLE_TEXTS[attemptOutcome.obstacle]}. Run the command again`;
     if (attemptOutcome === "running" || attemptOutcome === "locked") waitedMs += POLL_INTERVAL_MS;
     if (waitedMs < MEMBER_WAIT_TIMEOUT_MS) continue;
     if (attemptOutcome === "running") removeRestoreIntent(directory);
@@ -86,7 +86,7 @@ function readExpectedOutcome({ directory, nodeDir }: DataDirectoryHandle): Expec
 }
 
 /** Rethrows an error of a recovery step, with the assurance that no data were deleted. */
-export function failRecovery(error: unknown): never {
+export function rethrowRecoveryError(error: unknown): never {
   throw new CommandError(
     `Cannot recover: ${messageOf(error)}. No data were deleted. The command may be repeated.`,
     1,

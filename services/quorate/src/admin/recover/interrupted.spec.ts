@@ -8,7 +8,7 @@ import {
   writeRestoreIntent,
   type RestoreRecoveryIntent,
 } from "@quorate/member";
-import { readMember } from "@quorate/member-directory";
+import { readMemberIdentity } from "@quorate/member-directory";
 import { openMemberCopy } from "@quorate/raft-node";
 import { openRestorePoint } from "../restore/restore-point";
 
@@ -49,7 +49,7 @@ describe("an interrupted recovery", () => {
     rmSync(join(dir, "member.json"));
     writeRestoreIntent(dir, { ...ORDER, revision: 5, isStaged: true });
     await applyRestoreIntent(dir);
-    expect([await revision("member"), readMember(dir)?.clusterId, readRestoreIntent(dir)]).toEqual([
+    expect([await revision("member"), readMemberIdentity(dir)?.clusterId, readRestoreIntent(dir)]).toEqual([
       1000,
       0xbn,
       undefined,

@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { messageOf } from "@quorate/base";
-import { BACKUP, type SurveyGap } from "@quorate/lifecycle";
+import { BACKUP_COPY_NAME, type SurveyGap } from "@quorate/lifecycle";
 import { memberLogin } from "@quorate/member";
 import { readSources, type KnownBackups } from "@quorate/raft-node";
 import { readableMember, type BackupAccess } from "../../connection/installation";
@@ -24,7 +24,7 @@ export async function knownTargets(
       return readSources(directory).backups;
     } catch (error) {
       const reason = `the note of where they are can't be read in ${directory}: ${messageOf(error)}`;
-      unreadableSources.push({ name: BACKUP, why: reason, howToRead: "Say with --from where the backups are." });
+      unreadableSources.push({ name: BACKUP_COPY_NAME, why: reason, howToRead: "Say with --from where the backups are." });
       return [];
     }
   });

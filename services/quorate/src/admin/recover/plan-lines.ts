@@ -2,7 +2,7 @@
 import { hexId, maxOf, printable } from "@quorate/base";
 import {
   RECOVERY_EFFECTS_TEXT,
-  lossLines,
+  recoveryLossLines,
   remedyText,
   type SurveyedCopy,
   type KeepPlan,
@@ -12,10 +12,10 @@ import {
 import { KEEP_GRACE_MS, type Ancestor, type Lineage } from "@quorate/lineage";
 import { isStandby } from "@quorate/quorum";
 import { textLines } from "../../output/output-format";
-import { timeText } from "../../terminal/time-text";
+import { isoTimeText } from "../../terminal/time-text";
 import { witnessLines } from "./witness-lines";
 
-export const NEXT_STEPS =
+export const RECOVERY_NEXT_STEPS_TEXT =
   "Start it if it doesn't run. Then start the other members with their usual command lines, with or without their data.";
 
 export function planLines(plan: RecoveryPlan): string[] {
@@ -44,7 +44,7 @@ function newClusterLines(plan: NewClusterPlan): string[] {
       `Nothing is deleted${deletesWitnessObject ? " but the object of the witness" : ""}.`,
     otherSide !== undefined &&
       otherSideLossText(otherSide, describeOtherSideRevisions(otherSide, chosenCopy.lineage, survey.copies)),
-    ...lossLines(plan.losses),
+    ...recoveryLossLines(plan.losses),
     hasStandbys &&
       !isInPlace &&
       "Warning: all members without --standby become voters, at whatever site. `quorate site switch` corrects that.",
@@ -62,7 +62,7 @@ function keepSideLines({ directory, lineage, otherSide }: KeepPlan): string[] {
     `This side stays the cluster, with its revisions and leases. The member in ${directory.path} starts again.`,
     otherSideLossText(otherSide, describeOtherSideRevisions(otherSide, lineage)),
     replacedAt !== undefined &&
-      `Those until ${timeText(replacedAt)} were given up already, if there were any.`,
+      `Those until ${isoTimeText(replacedAt)} were given up already, if there were any.`,
     forkPoint === undefined &&
       "Warning: the other side's revisions may be higher than these. Restart the clients that have used it.",
   ].filter((line) => line !== false);

@@ -1,7 +1,7 @@
 import { useS3Files } from "@quorate/backup";
 import { pause } from "@quorate/base";
 import {
-  BACKUP,
+  BACKUP_COPY_NAME,
   planRecovery,
   type RecoveryResponses,
   type RecoveryInput,
@@ -17,13 +17,13 @@ import { confirm } from "../../terminal/confirm";
 import { parsePositiveCount } from "../../terminal/whole-number";
 import { HISTORY_HELP } from "../restore/restore-flags";
 import { keepSide, makeNewCluster } from "./carry-out-plan";
-import { becomeOwnerOfAll, resolveDataDirectories, readDirectory, witnessFilesOf } from "./directories";
+import { becomeOwnerOfAll, resolveDataDirectories, readRecoveryDirectory, findWitnessS3Files } from "./directories";
 import { findBackups, type BackupFlags, type FoundBackup } from "./find-backups";
 import { finishRecovery } from "./finish-recovery";
 import { setExpectedVoters } from "./former-voters";
-import { NEXT_STEPS, planLines, printLines } from "./plan-lines";
+import { RECOVERY_NEXT_STEPS_TEXT, planLines, printLines } from "./plan-lines";
 import { refusalError } from "./refusal-error";
-import { survey, surveyLines } from "./survey";
+import { surveyClusterCopies, surveyLines } from "./survey";
 import { awaitNextNote, readWitness, WITNESS_WATCH_MS } from "./witness-reading";
 
 interface RecoverFlags extends Omit<ConnectionFlags, "dataDir">, BackupFlags {
@@ -74,7 +74,7 @@ export function recoverCommand(): Command {
     )
     .option(
       "--use <name>",
-      `take the copy of this member, or "${BACKUP}", even if it is not the most up-to-date, or another one can't be read`,
+      `take the copy of this member, or "${BACKUP_COPY_NAME}", even if it is not the most up-to-date, or another one can't be read`,
     )
     .option(
       "--bump-revision <count>",
@@ -156,7 +156,7 @@ class RecoveryRunner {
         ...gatheredInput,
         options,
         revisionAfter: revisionAfterRecovery,
-        directories: directories.map(readDirectory),
+        directories: directories.map(readRecoveryDirectory),
       });
       this.#printSurveyAndPlan(step);
       if (step.kind === "ask")
@@ -186,7 +186,7 @@ class RecoveryRunner {
         return { laterSurvey: await this.#surveyDataCopies() };
       case "witness":
         if (!this.#hasLoadedWitnessCredentials)
-          this.stack.use(await useS3Files(witnessFilesOf(query.directory.path)));
+          this.stack.use(await useS3Files(findWitnessS3Files(query.directory.path)));
         this.#hasLoadedWitnessCredentials = true;
         return { witness: await readWitness(query.survey) };
       case "laterWitness":
@@ -200,7 +200,7 @@ class RecoveryRunner {
   async #surveyDataCopies(): Promise<Survey> {
     const { dataDir: _, keep = false, ...connectionFlags } = this.flags;
     this.#backups ??= await findBackups(this.directories, this.flags, this.stack);
-    return await survey(this.directories, this.#backups, connectionFlags, keep);
+    return await surveyClusterCopies(this.directories, this.#backups, connectionFlags, keep);
   }
 
   async #runFinalStep(step: Exclude<RecoveryStep, { readonly kind: "ask" | "confirm" }>): Promise<void> {
@@ -228,5 +228,5 @@ async function finishEarlierRecovery(directory: string, isDryRun: boolean): Prom
   if (isDryRun) return printLines("Without --dry-run, the command finishes it.");
   printLines("It goes on now, with the copy that was chosen then.");
   await finishRecovery(dataDirectoryHandle(directory));
-  printLines(`Recovered: the member in ${directory} is the cluster now.`, NEXT_STEPS);
+  printLines(`Recovered: the member in ${directory} is the cluster now.`, RECOVERY_NEXT_STEPS_TEXT);
 }

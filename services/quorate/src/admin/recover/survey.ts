@@ -24,9 +24,9 @@ import { requestOnce } from "@quorate/transport";
 import { decodeNodeStatus, type NodeStatus } from "@quorate/wire";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { withClient } from "../../connection/connection";
-import { timeText } from "../../terminal/time-text";
+import { isoTimeText } from "../../terminal/time-text";
 import { BrokerConnection } from "../backup/broker-connection";
-import { runningCopy } from "../running-copy";
+import { describeRunningCopy } from "../running-copy";
 import { readQuarantined, readStoppedCopy } from "./stopped-copies";
 
 const REQUEST_TIMEOUT_MS = 2000;
@@ -40,7 +40,7 @@ const MEMBER_SURVEY_TIMEOUT_MS = 8000;
  *
  * @param ignoresOtherClusters If true, running members of another cluster don't count as evidence that this cluster still runs.
  */
-export async function survey(
+export async function surveyClusterCopies(
   directories: readonly string[],
   backups: readonly SurveyResponse[],
   flags: ConnectionFlags,
@@ -84,7 +84,7 @@ export function surveyLines({ copies, gaps }: Survey): string[] {
     mayHaveLongerLog,
   }: SurveyedCopy): string =>
     `revision ${revision}, log entry ${index}${mayHaveLongerLog === true ? " or later, up to" : " of"} term ${term}` +
-    (backupCreatedAt === undefined ? "" : `, made at ${timeText(backupCreatedAt)}`) +
+    (backupCreatedAt === undefined ? "" : `, made at ${isoTimeText(backupCreatedAt)}`) +
     (writtenAt === undefined ? "" : `, ${ageText(writtenAt, Date.now())}`);
   return [
     ...(copies.length > 0 ? ["Copies, the most up-to-date first:"] : []),
@@ -279,7 +279,7 @@ async function queryAtAddresses(
       Promise.all([client.status(), client.inspection.overview().catch(() => undefined)]),
     );
     const { memberId, revision, leaderId } = status;
-    const runningCopyFields = runningCopy(status, overview);
+    const runningCopyFields = describeRunningCopy(status, overview);
     const copy = {
       name,
       memberId,

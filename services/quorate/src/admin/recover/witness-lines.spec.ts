@@ -1,5 +1,5 @@
 import { evaluateWitness, provesLoss, type Survey, type WitnessReading } from "@quorate/lifecycle";
-import { findingText } from "./witness-lines";
+import { witnessFindingText } from "./witness-lines";
 
 const votersOf = (...ids: bigint[]) =>
   ids.map((id) => ({ id, name: `m${id}`, role: "voter" })) as unknown as Survey["members"];
@@ -15,7 +15,7 @@ const without = (objects: WitnessReading["objects"]): WitnessReading => ({ objec
 /** The command asks again after new proof of a loss, so that must be exactly what it prints as lost. */
 function lossText(...given: Parameters<typeof evaluateWitness>): string {
   const finding = evaluateWitness(...given)!;
-  const text = findingText(finding, given[1]);
+  const text = witnessFindingText(finding, given[1]);
   expect(provesLoss(finding)).toBe(text.startsWith("LOST"));
   return text;
 }

@@ -1,7 +1,7 @@
 import { messageOf, systemClock } from "@quorate/base";
 import type { SurveyedCopy, Survey, WitnessFinding } from "@quorate/lifecycle";
 import { openWitnessStore, WitnessStores } from "@quorate/witness";
-import { timeText } from "../../terminal/time-text";
+import { isoTimeText } from "../../terminal/time-text";
 
 type ChosenCopy = Pick<SurveyedCopy, "name" | "revision">;
 
@@ -9,16 +9,16 @@ type ChosenCopy = Pick<SurveyedCopy, "name" | "revision">;
 export function witnessLines(finding: WitnessFinding | undefined, chosenCopy: ChosenCopy): string[] {
   if (finding === undefined) return [];
   return [
-    findingText(finding, chosenCopy),
+    witnessFindingText(finding, chosenCopy),
     "The recovered cluster has no witness, until its leader runs with --witness or you run `quorate witness set`.",
   ];
 }
 
-export function findingText(finding: WitnessFinding, { name, revision }: ChosenCopy): string {
+export function witnessFindingText(finding: WitnessFinding, { name, revision }: ChosenCopy): string {
   const laterWritesText = `every write after revision ${revision}`;
   const votersOfHalfText = "half" in finding ? finding.half.join(" and ") : "";
   const sinceText =
-    "claimedAt" in finding && finding.claimedAt !== undefined ? ` since ${timeText(finding.claimedAt)}` : "";
+    "claimedAt" in finding && finding.claimedAt !== undefined ? ` since ${isoTimeText(finding.claimedAt)}` : "";
   const caveat =
     "areOthersMajority" in finding && finding.areOthersMajority
       ? ` But a majority may have gone on without ${name}, and its writes would be lost.`
@@ -31,11 +31,11 @@ export function findingText(finding: WitnessFinding, { name, revision }: ChosenC
     case "missing":
       return `May be lost: ${laterWritesText}. The object of the witness is gone, so the voters may have gone on long after this copy.`;
     case "later-writes":
-      return `LOST: ${laterWritesText}. The witness says that ${finding.member} had later writes at ${timeText(finding.writtenAt)}, so ${name} has lagged, or its disk has gone back in time.`;
+      return `LOST: ${laterWritesText}. The witness says that ${finding.member} had later writes at ${isoTimeText(finding.writtenAt)}, so ${name} has lagged, or its disk has gone back in time.`;
     case "open":
       return `The witness is open: no half has claimed it.${caveat} Half of the voters take over without a recovery, if they run with whole data and reach it.`;
     case "stopped-without-writes":
-      return `No acknowledged write is missing: ${votersOfHalfText} stopped in order at ${timeText(finding.stoppedAt)}, and ${name} has every write until then. That holds unless ${votersOfHalfText} ran again and couldn't write to the witness.`;
+      return `No acknowledged write is missing: ${votersOfHalfText} stopped in order at ${isoTimeText(finding.stoppedAt)}, and ${name} has every write until then. That holds unless ${votersOfHalfText} ran again and couldn't write to the witness.`;
     case "claimed-by-own-half":
       return `The witness says that ${votersOfHalfText} served alone${sinceText}. So the data of ${name} have those writes, unless its disk has gone back in time.${caveat}`;
     case "claimed-by-other-half":

@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import { encodeSnapshotRows } from "@quorate/wire";
-import { formerMembers } from "./former-members";
+import { readFormerVoters } from "./former-members";
 
 const MEMBERS = [
   { id: "a1", name: "m1", peerUrls: ["http://10.0.0.1:2380", "http://10.0.1.1:2380"] },
@@ -16,13 +16,13 @@ async function* backupOf(members: readonly object[], learners: readonly string[]
 
 describe("the former members of a backed-up cluster", () => {
   it("are its voters, with all their peer URLs", async () => {
-    expect(await formerMembers(backupOf(MEMBERS, ["c3"]))).toBe(
+    expect(await readFormerVoters(backupOf(MEMBERS, ["c3"]))).toBe(
       "m1=http://10.0.0.1:2380,m1=http://10.0.1.1:2380,m2=http://10.0.0.2:2380",
     );
   });
 
   it("are unknown if they were no `quorate member` processes", async () => {
     const nodes = [{ id: "a1", name: "n1", peerUrls: ["nats://127.0.0.1:4222"] }];
-    await expect(formerMembers(backupOf(nodes))).rejects.toThrow("Give --initial-cluster in place of");
+    await expect(readFormerVoters(backupOf(nodes))).rejects.toThrow("Give --initial-cluster in place of");
   });
 });

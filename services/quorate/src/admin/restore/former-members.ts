@@ -23,7 +23,7 @@ interface MembershipRow {
  * @returns The voters in the form of `--initial-cluster`: `NAME=PEER_URL,…`.
  * @throws {CommandError} The backup doesn't have the voters' peer URLs.
  */
-export async function formerMembers(chunks: AsyncIterable<Uint8Array>): Promise<string> {
+export async function readFormerVoters(chunks: AsyncIterable<Uint8Array>): Promise<string> {
   const membership = await readBackupMembership(chunks);
   const voters = membership?.members.filter(({ id }) => hasVote({ role: roleIn(membership, id) })) ?? [];
   const allVotersHavePeerUrls = voters.every(

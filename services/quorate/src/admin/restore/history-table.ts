@@ -1,7 +1,7 @@
 import { lastBackupTime, type History, type Manifest } from "@quorate/backup";
 import { decodeUtf8 } from "@quorate/base";
 import { table } from "../../output/output-format";
-import { secondText } from "../../terminal/time-text";
+import { isoTimeWithoutMs } from "../../terminal/time-text";
 
 /**
  * Formats a table of backup histories. A history is the set of backups of one cluster, and several clusters
@@ -10,8 +10,8 @@ import { secondText } from "../../terminal/time-text";
 export function historyTable(histories: readonly History<Manifest>[]): string {
   const rows = histories.map((history) => [
     history.id,
-    secondText(history.branch.since),
-    secondText(lastBackupTime(history)),
+    isoTimeWithoutMs(history.branch.since),
+    isoTimeWithoutMs(lastBackupTime(history)),
     String(history.ownBackups.at(-1)!.revision),
     keyCountText(history),
     String(history.ownBackups.length),

@@ -9,11 +9,11 @@ import { becomeServiceUser } from "../../connection/service-user";
 import { LOCAL_BACKUPS_DIRECTORY } from "../../installation/layout";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { commandName } from "../../terminal/command-name";
-import { timeText } from "../../terminal/time-text";
+import { isoTimeText } from "../../terminal/time-text";
 import { findRememberedBackups } from "./remembered-backups";
 import type { RestoreLayout } from "./layouts";
 import type { GivenRestoreFlags } from "./missing-flags";
-import { toAlternative, restoreRefusalError, withPointFlags } from "./refusal";
+import { toAlternative, restoreRefusalError, commandWithPointFlags } from "./refusal";
 import type { RestoreFlags } from "./restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "./restore-point";
 
@@ -89,7 +89,7 @@ export async function openKnownPoint(flags: RestoreFlags, usesInstalledSettings:
   throw restoreRefusalError(
     `Each machine has a ${LOCAL_BACKUPS_DIRECTORY} of its own, with the backups from when its agent was active. Another one may have later backups: ` +
       `compare \`${commandName()} backup list --from ${LOCAL_BACKUPS_DIRECTORY}\` on all, and restore where the revision is highest`,
-    [toAlternative(restorePoint, withPointFlags)],
+    [toAlternative(restorePoint, commandWithPointFlags)],
   );
 }
 
@@ -145,14 +145,14 @@ function canCreate(path: string): boolean {
   }
 }
 
-export function planText(
+export function restorePlanText(
   point: RestorePoint,
   { from, name, dataDir }: RestoreFlags,
   { cluster, members }: RestoreLayout,
 ): string {
   return (
     `Backups: ${printable(from)}\n` +
-    `Restore point: ${listedIdOf(point)}, revision ${point.revision}, written by ${timeText(point.time)}\n` +
+    `Restore point: ${listedIdOf(point)}, revision ${point.revision}, written by ${isoTimeText(point.time)}\n` +
     `New cluster: ${cluster}, with the members ${members.map((member) => member.name).join(", ")}\n` +
     `This member: ${name}, in ${dataDir}\n`
   );

@@ -7,10 +7,10 @@ import { usageError } from "../../terminal/command-error";
 import { shellQuote, commandName, flagOf } from "../../terminal/command-name";
 import { writeTopology } from "../../dev/data-directory";
 import { devClusterCommand } from "../../connection/hints";
-import { MEMBERS_DEFAULT, newTopology } from "../../dev/topology";
+import { DEV_MEMBER_COUNT_DEFAULT, newTopology } from "../../dev/topology";
 import { fenceOffEtcd } from "@quorate/member";
 import {
-  writeMember,
+  writeMemberIdentity,
   bootstrapClusterId,
   initialMemberId,
   parseInitialCluster,
@@ -94,7 +94,7 @@ function memberLayout(flags: RestoreFlags, chooseClusterId: ChooseClusterId): Re
     memberDirectories: [{ memberId, directory: "member" }],
     finish: (directory) => {
       fenceOffEtcd(directory);
-      return writeMember(directory, {
+      return writeMemberIdentity(directory, {
         name,
         memberId,
         clusterId,
@@ -179,7 +179,7 @@ function raftNodeLayout(flags: RestoreFlags, chooseClusterId: ChooseClusterId): 
 function devLayout(flags: RestoreFlags): RestoreLayout {
   const cluster = parseClusterNameFlag("--cluster", flags.cluster ?? CLUSTER_DEFAULT);
   const memberCount =
-    flags.members === undefined ? MEMBERS_DEFAULT : parsePositiveCount("--members", flags.members);
+    flags.members === undefined ? DEV_MEMBER_COUNT_DEFAULT : parsePositiveCount("--members", flags.members);
   if (memberCount > DEV_MEMBERS_MAX) throw usageError(`--members must be at most ${DEV_MEMBERS_MAX}`);
   const topology = { ...newTopology({ cluster, members: memberCount }), initialized: true };
   const members = topology.members.map(({ name, memberId }) => ({

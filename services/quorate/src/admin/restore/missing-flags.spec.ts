@@ -1,4 +1,4 @@
-import { completeRestoreFlags, withMembers } from "./missing-flags";
+import { completeRestoreFlags, withFormerMembers } from "./missing-flags";
 
 describe("missing flags of restore", () => {
   it.each([
@@ -28,15 +28,15 @@ describe("missing flags of restore", () => {
 
   it("are taken from the former members with --same-members", () => {
     const flags = completeRestoreFlags({ from: "/backups", layout: "member", sameMembers: true });
-    expect(withMembers(flags, "a=http://a:2380")).toMatchObject({
+    expect(withFormerMembers(flags, "a=http://a:2380")).toMatchObject({
       name: "a",
       initialCluster: "a=http://a:2380",
     });
     const three = "a=http://a:2380,b=http://b:2380,b=http://b:2381,c=http://c:2380";
-    expect(() => withMembers(flags, three)).toThrow("were a, b, c. Say with --name which one this is.");
-    expect(() => withMembers({ ...flags, name: "d" }, three)).toThrow("were a, b, c.");
-    expect(() => withMembers({ ...flags, name: "b" }, three)).toThrow("--initial-cluster-token NAME");
-    expect(withMembers({ ...flags, name: "b", initialClusterToken: "t" }, three).initialCluster).toBe(three);
+    expect(() => withFormerMembers(flags, three)).toThrow("were a, b, c. Say with --name which one this is.");
+    expect(() => withFormerMembers({ ...flags, name: "d" }, three)).toThrow("were a, b, c.");
+    expect(() => withFormerMembers({ ...flags, name: "b" }, three)).toThrow("--initial-cluster-token NAME");
+    expect(withFormerMembers({ ...flags, name: "b", initialClusterToken: "t" }, three).initialCluster).toBe(three);
     expect(() => completeRestoreFlags({ from: "/b", layout: "dev", sameMembers: true })).toThrow(
       "--same-members stands",
     );

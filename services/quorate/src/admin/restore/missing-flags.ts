@@ -45,7 +45,7 @@ export function completeRestoreFlags(flags: GivenRestoreFlags): RestoreFlags {
  * @param initialCluster Those members, in the form of `--initial-cluster`.
  * @throws {CommandError} There were several members, and `--name` or `--initial-cluster-token` is missing.
  */
-export function withMembers(flags: RestoreFlags, initialCluster: string): RestoreFlags {
+export function withFormerMembers(flags: RestoreFlags, initialCluster: string): RestoreFlags {
   const memberNames = [...new Set(initialCluster.split(",").map((part) => part.slice(0, part.indexOf("="))))];
   const [firstName] = memberNames;
   const name = flags.name ?? (memberNames.length === 1 ? firstName : undefined);

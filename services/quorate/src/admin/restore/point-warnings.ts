@@ -1,5 +1,5 @@
 import { findClockJumps, type Manifest, type RestorePoint } from "@quorate/backup";
-import { timeText } from "../../terminal/time-text";
+import { isoTimeText } from "../../terminal/time-text";
 
 /** How many jumps of a backup agent's clock are reported. The newest few are enough to show the problem. */
 const REPORTED_CLOCK_JUMPS_MAX = 3;
@@ -9,7 +9,7 @@ export function laterRevisionsWarning({ revision, time, next }: RestorePoint, re
   if (next === undefined || next.revision === revision) return [];
   return [
     `Revision ${revision} is the last one that was certainly written by then. Revisions ${revision + 1} to ${next.revision} were written between ` +
-      `${timeText(time)} and ${timeText(next.time)}. To include one of them, give its number to ${revisionFlagName}.`,
+      `${isoTimeText(time)} and ${isoTimeText(next.time)}. To include one of them, give its number to ${revisionFlagName}.`,
   ];
 }
 

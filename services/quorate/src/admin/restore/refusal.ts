@@ -2,7 +2,7 @@
 import { HistoryChoiceError, PointUnavailableError, requestForPlan, type RestorePlan } from "@quorate/backup";
 import { CommandError } from "../../terminal/command-error";
 import { rewriteCommandLine } from "../../terminal/rewrite-command-line";
-import { timeText } from "../../terminal/time-text";
+import { isoTimeText } from "../../terminal/time-text";
 import { originalArgs } from "../../terminal/arg-bytes";
 import { historyTable } from "./history-table";
 import { withAbsoluteTimes } from "./time-flag";
@@ -31,7 +31,7 @@ const RESTORE_POINT_FLAGS = [
  *
  * @param droppedFlags The flags to remove. Each of these flags takes a value, which is removed too.
  */
-export function commandWith(droppedFlags: readonly string[], addedArgs: readonly string[]): string {
+export function commandLineWith(droppedFlags: readonly string[], addedArgs: readonly string[]): string {
   return rewriteCommandLine(withAbsoluteTimes(originalArgs()), droppedFlags, addedArgs);
 }
 
@@ -39,9 +39,9 @@ export function commandWith(droppedFlags: readonly string[], addedArgs: readonly
  * Returns the current command line, changed to select the plan's restore point. Used by `restore`, by
  * `recover`, and by `undelete` without `--as-of`.
  */
-export function withPointFlags(plan: RestorePlan): string {
+export function commandWithPointFlags(plan: RestorePlan): string {
   const { history, target } = requestForPlan(plan);
-  return commandWith(
+  return commandLineWith(
     RESTORE_POINT_FLAGS,
     history === undefined
       ? ["--backup", target.backup]
@@ -50,8 +50,8 @@ export function withPointFlags(plan: RestorePlan): string {
 }
 
 /** Returns the current command line, changed to select the plan's revision with `--as-of`. */
-export function withAsOf({ point }: RestorePlan): string {
-  return commandWith(["--as-of", "--plan"], ["--as-of", `${point.revision}`]);
+export function commandWithAsOf({ point }: RestorePlan): string {
+  return commandLineWith(["--as-of", "--plan"], ["--as-of", `${point.revision}`]);
 }
 
 /**
@@ -69,14 +69,14 @@ export function explainedRefusal(error: unknown, buildCommand: CommandBuilder): 
   if (error.histories.length > 0) process.stderr.write(`${historyTable(error.histories)}\n`);
   const alternatives = error.histories.map(({ id }) => ({
     description: `the history ${id}`,
-    command: commandWith(["--history"], ["--history", id]),
+    command: commandLineWith(["--history"], ["--history", id]),
   }));
   return restoreRefusalError(error.message, alternatives, error);
 }
 
 export function toAlternative(plan: RestorePlan, buildCommand: CommandBuilder): RestoreAlternative {
   return {
-    description: `revision ${plan.point.revision}, written by ${timeText(plan.point.time)}`,
+    description: `revision ${plan.point.revision}, written by ${isoTimeText(plan.point.time)}`,
     command: buildCommand(plan),
   };
 }

@@ -8,17 +8,17 @@ import { checkRestoreTarget, fillDirectory, unfinishedRestores } from "@quorate/
 import { CommandError } from "../../terminal/command-error";
 import { printWarning } from "../../output/print-warning";
 import { installedMember, type InstalledMember } from "../../connection/installation";
-import { timeText } from "../../terminal/time-text";
+import { isoTimeText } from "../../terminal/time-text";
 import { tuneForBulkData } from "../bulk-data";
-import { formerMembers } from "./former-members";
+import { readFormerVoters } from "./former-members";
 import {
   becomeInstalledUser,
   requireEmptyDataDirectory,
   openKnownPoint,
-  planText,
+  restorePlanText,
   withInstalledDefaults,
 } from "./installed-restore";
-import { completeRestoreFlags, withMembers, type GivenRestoreFlags } from "./missing-flags";
+import { completeRestoreFlags, withFormerMembers, type GivenRestoreFlags } from "./missing-flags";
 import { nextSteps } from "./next-steps";
 import { chooseLayout, resolveMemberDirectories } from "./layouts";
 import {
@@ -139,7 +139,7 @@ async function restore(
     const authAndQuotas = await restoredAccess(restorePoint, plan, givenFlags.usersFrom);
     const flags = {
       ...(givenFlags.sameMembers === true
-        ? withMembers(givenFlags, await formerMembers(readLastOfChain(repository, point)))
+        ? withFormerMembers(givenFlags, await readFormerVoters(readLastOfChain(repository, point)))
         : givenFlags),
     };
     const layout = chooseLayout(flags, (cluster, id) =>
@@ -149,7 +149,7 @@ async function restore(
       printWarning(
         `the backups reach revision ${highestRevision}, so revisions may be used again. Without --bump-revision, the revision jumps above them`,
       );
-    if (installedMember !== undefined) process.stdout.write(planText(point, flags, layout));
+    if (installedMember !== undefined) process.stdout.write(restorePlanText(point, flags, layout));
     using rowProgress = new RowProgress(point);
     const restoreResult = await fillDirectory(flags.dataDir, async (directory) => {
       const membersResult = await restoreMembers({
@@ -200,7 +200,7 @@ function restoreSummary(
     : chain.map(({ id }) => id).join(", ");
   return (
     `Restored revision ${revision} of ${printable(clusterOf)} into ${flags.dataDir}, from ${backupsUsedText}.\n` +
-    `It had been written by ${timeText(time)}.\n` +
+    `It had been written by ${isoTimeText(time)}.\n` +
     `${revisionBumpText}HashKV at revision ${revision}: ${hash}.`
   );
 }

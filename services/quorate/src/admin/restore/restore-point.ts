@@ -20,7 +20,7 @@ import type { StateRestoreRequest } from "@quorate/restore";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { useS3Settings } from "../../connection/s3-settings";
 import { laterRevisionsWarning } from "./point-warnings";
-import { explainedRefusal, withAsOf, withPointFlags, type CommandBuilder } from "./refusal";
+import { explainedRefusal, commandWithAsOf, commandWithPointFlags, type CommandBuilder } from "./refusal";
 import { filterByCluster } from "./remembered-backups";
 import { parseRestoreTarget, type BackupChoice } from "./restore-flags";
 import { textLine } from "../../output/output-format";
@@ -86,7 +86,7 @@ export async function openRestorePoint(
   const restorePoint = await findRestorePoint(
     repository,
     { ...choice, remembered: filterByCluster(choice.remembered, backedUpClusterName) },
-    choice.asOf === undefined ? withPointFlags : withAsOf,
+    choice.asOf === undefined ? commandWithPointFlags : commandWithAsOf,
     chooseHistory,
   );
   const resources = cleanupStack.move();

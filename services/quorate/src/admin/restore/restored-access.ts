@@ -1,7 +1,7 @@
 import type { BackupRepository, RestorePlan, RestoreRequest } from "@quorate/backup";
 import { AccessChoiceError, chooseAccess, type AuthAndQuotas } from "@quorate/restore";
-import { timeText } from "../../terminal/time-text";
-import { commandWith, restoreRefusalError } from "./refusal";
+import { isoTimeText } from "../../terminal/time-text";
+import { commandLineWith, restoreRefusalError } from "./refusal";
 import type { RestoreFlags } from "./restore-flags";
 
 /**
@@ -21,8 +21,8 @@ export async function restoredAccess(
     if (!(error instanceof AccessChoiceError)) throw error;
     const choices = error.choices.map(({ side, backup, isAuthEnabled }) => {
       const authStateText = `authentication ${isAuthEnabled ? "on" : "OFF, so that anybody can read all keys"}`;
-      const description = `those of ${timeText(backup.createdAt)}, at revision ${backup.revision} (${authStateText})`;
-      return { description, command: commandWith(["--users-from"], ["--users-from", side]) };
+      const description = `those of ${isoTimeText(backup.createdAt)}, at revision ${backup.revision} (${authStateText})`;
+      return { description, command: commandLineWith(["--users-from"], ["--users-from", side]) };
     });
     throw restoreRefusalError(error.message, choices);
   }

@@ -27,10 +27,10 @@ const TIMESTAMP_PATTERN =
  * The time at which the command started. Ages such as `10m` count back from this time, so a flag gives the
  * same result whenever it is parsed.
  */
-export const STARTED_AT = Math.floor(performance.timeOrigin);
+export const COMMAND_STARTED_AT = Math.floor(performance.timeOrigin);
 
 /** Returns the command-line arguments with each age, such as `10m`, replaced by a timestamp. The result is for commands that are suggested to the user. The user runs them later, when the same age would mean a later time. */
-export function withAbsoluteTimes(args: readonly string[], now = STARTED_AT): string[] {
+export function withAbsoluteTimes(args: readonly string[], now = COMMAND_STARTED_AT): string[] {
   // With `--plan`, the ages can stay. The plan name that follows this flag already contains the absolute time.
   if (args.some((arg) => /^--plan(?:=|$)/.test(arg))) return [...args];
   return args.map((arg, index) => {
@@ -50,7 +50,7 @@ export function withAbsoluteTimes(args: readonly string[], now = STARTED_AT): st
 export function parseTimeFlag(
   flag: string,
   value: string,
-  now = STARTED_AT,
+  now = COMMAND_STARTED_AT,
   otherFormsText = "",
 ): ParsedTime {
   const text = value.trim().replaceAll(/\s+/g, " ");

@@ -1,6 +1,6 @@
 import { between, KeyValue, prefix, QuorateError, type DeletedKey, type DeletedKeys } from "@quorate/client";
-import { lastDeletion } from "./last-deletion";
-import { renderPlan } from "./undo-output";
+import { findLastDeletion } from "./last-deletion";
+import { renderUndoPlan } from "./undo-output";
 
 function keyValue(key: string): KeyValue {
   const revisions = { createRevision: 2, modRevision: 3, version: 2, lease: 0n };
@@ -27,7 +27,7 @@ const DELETED: DeletedKeys = {
 };
 
 async function read(deleted: Partial<DeletedKeys>, after?: number, client: object = { get }) {
-  const past = await lastDeletion(prefix(""), after, {
+  const past = await findLastDeletion(prefix(""), after, {
     range: async () => ({ header: { revision: 40 } }),
     deletedKeys: () => ({ ...DELETED, ...deleted }),
     ...client,
@@ -100,7 +100,7 @@ describe("the last deletion", () => {
     const steps = keyValues.map((past) => ({ action: "create" as const, past, live: undefined }));
     const shown = (format: "simple" | "json" | "fields"): string =>
       Buffer.concat([
-        ...renderPlan({ pastRevision: 39, steps, hazards: [] }, { format, name: undefined, deletions }),
+        ...renderUndoPlan({ pastRevision: 39, steps, hazards: [] }, { format, name: undefined, deletions }),
       ]).toString();
     expect(shown("simple")).toBe("40 j/1\n40 j/2\n");
     expect(JSON.parse(shown("json"))).toMatchObject({

@@ -11,7 +11,7 @@ import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
 import { periodText } from "../../output/revision-times";
 import { CommandError } from "../../terminal/command-error";
 import type { KeyPage } from "../past/backup-pages";
-import { currentHeader, isReadable, versionAt } from "../past/cluster-reads";
+import { currentHeader, isRevisionReadable, versionAt } from "../past/cluster-reads";
 import type { PastKeys } from "../past/past-keys";
 import { DELETION_SEARCH_OPTIONS } from "./read-plan";
 import { keyCountText } from "./undo-step";
@@ -32,7 +32,7 @@ const SEARCH_WINDOW = { revisions: 1000, factor: 16 };
  *   selected, even if its keys exist again, so that repeating the command doesn't undo an earlier deletion.
  * @throws {CommandError} There is no such deletion.
  */
-export async function lastDeletion(
+export async function findLastDeletion(
   range: KeyRange,
   afterRevision: number | undefined,
   client: Client,
@@ -152,7 +152,7 @@ async function findCoveringRange(
   client: Client,
 ): Promise<KeyRange | undefined> {
   const range = between(keys[0]!.key, successorOf(keys.at(-1)!.key));
-  if (keys.length < CONCURRENT_READS || !(await isReadable(revision, { range }, client))) return undefined;
+  if (keys.length < CONCURRENT_READS || !(await isRevisionReadable(revision, { range }, client))) return undefined;
   const { count } = await withRetries((options) =>
     client.range(range, { ...options, revision, countOnly: true }),
   );

@@ -10,7 +10,7 @@ import { kubernetesObjectOf, type KubernetesObject } from "./kubernetes-objects"
 import { otherOwnerKeys } from "./ownership";
 import {
   currentHeader,
-  isReadable,
+  isRevisionReadable,
   ignoreErrorCode,
   versionAt,
   type KeySelection,
@@ -23,7 +23,7 @@ import {
   type UndoContext,
   type UndoPlan,
 } from "./undo-plan";
-import { isWrite, stepFor, type KeyVersions, type UndoRequest, type UndoStep } from "./undo-step";
+import { isWrite, planUndoStep, type KeyVersions, type UndoRequest, type UndoStep } from "./undo-step";
 import type { ValueSpool } from "./value-spool";
 
 export interface PlanReadRequest extends UndoRequest {
@@ -74,7 +74,7 @@ type Client = Pick<QuorateClient, "get" | "range" | "pages" | "timeToLive" | "de
  *
  * @throws {CommandError} Too many keys differ.
  */
-export async function readPlan(
+export async function readUndoPlan(
   pastKeys: PastKeys,
   request: PlanReadRequest,
   client: Client,
@@ -125,7 +125,7 @@ export async function readPlan(
       wasDeletedAfterPlan: keysDeletedAfterPlan?.has(binaryString(pastKeyValue.key)) === true,
     }));
     for (const versions of await Promise.all(pendingKeyVersions)) {
-      const step = stepFor(versions, request);
+      const step = planUndoStep(versions, request);
       unmatchedPrefixes = unmatchedPrefixes.filter(
         (keyPrefix) => !versions.past.keyText.startsWith(keyPrefix),
       );
@@ -239,7 +239,7 @@ async function readUndoContext(
         findLiveObjects(firstWrittenService, client, () => true),
       )
     : [];
-  return { live: liveOwners, usedEncryptionKeys, services: liveServices, endedLeases: await endedLeases(steps, client) };
+  return { live: liveOwners, usedEncryptionKeys, services: liveServices, endedLeases: await findEndedLeases(steps, client) };
 }
 
 /**
@@ -289,7 +289,7 @@ async function findLiveObjects(
   return results;
 }
 
-export async function endedLeases(
+export async function findEndedLeases(
   steps: readonly UndoStep[],
   client: Pick<Client, "timeToLive">,
 ): Promise<Set<bigint>> {
@@ -339,7 +339,7 @@ async function readKeysDeletedAfter(
   selection: KeySelection,
   client: Client,
 ): Promise<ReadonlySet<string> | undefined> {
-  if (!(await isReadable(revision, selection, client))) return undefined;
+  if (!(await isRevisionReadable(revision, selection, client))) return undefined;
   const { keys, more, compactRevision } = await client.deletedKeys(selection.range, {
     ...DELETION_SEARCH_OPTIONS,
     after: revision,

@@ -35,7 +35,7 @@ export function describeObjectLoss(
  *
  * @throws {CommandError} An object was deleted or replaced.
  */
-export async function checkResult(
+export async function checkRestoredObjects(
   finishedSteps: readonly UndoStep[],
   client: Pick<QuorateClient, "get">,
 ): Promise<void> {

@@ -1,13 +1,13 @@
 import type { Command } from "commander";
-import { clusterCommand, keyOptions } from "../../connection/cluster-command";
+import { clusterCommand, addKeyRangeOptions } from "../../connection/cluster-command";
 import { usageError } from "../../terminal/command-error";
 import { argToBytes } from "../../terminal/arg-bytes";
 import { isSnapshotFile } from "../past/snapshot";
-import { undo, type UndoFlags } from "./undo";
+import { runUndo, type UndoFlags } from "./undo";
 import { CONFIRMATIONS } from "./undo-plan";
 
 export function undeleteCommand(): Command {
-  return keyOptions(clusterCommand("undelete"))
+  return addKeyRangeOptions(clusterCommand("undelete"))
     .description(
       "show the keys that were deleted or, with --as-of, overwritten, and bring them back with --yes",
     )
@@ -62,7 +62,7 @@ export function undeleteCommand(): Command {
       checkFlags(flags);
       if (key === undefined && flags.kubernetesNamespace === undefined)
         command.error("error: missing required argument 'key'", { code: "commander.missingArgument" });
-      await undo(key, flags);
+      await runUndo(key, flags);
     });
 }
 

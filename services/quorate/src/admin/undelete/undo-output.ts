@@ -48,7 +48,7 @@ const SKIP_TEXTS: Readonly<Partial<Record<UndoAction, string>>> = {
   changed: "changed after the plan, and won't be written.",
 };
 
-export function renderPlan(
+export function renderUndoPlan(
   { pastRevision, steps, hazards }: Pick<DetailedUndoPlan, "pastRevision" | "steps" | "hazards">,
   viewOptions: PlanView,
 ): Iterable<Uint8Array> {

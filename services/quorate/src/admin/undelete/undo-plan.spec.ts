@@ -12,7 +12,7 @@ import {
   type UndoContext,
   type UndoPlan,
 } from "./undo-plan";
-import { isWrite, stepFor, type KeyVersions, type UndoRequest, type UndoStep } from "./undo-step";
+import { isWrite, planUndoStep, type KeyVersions, type UndoRequest, type UndoStep } from "./undo-step";
 
 const PAST_REVISION = 10;
 const PLANNED_AT = 50;
@@ -73,7 +73,7 @@ function planOf(past: readonly KeyValue[], live: readonly KeyValue[] = [], optio
   const liveAt = (key: string): KeyValue | undefined => live.find(({ keyText }) => keyText === key);
   const steps = past.flatMap(
     (one) =>
-      stepFor({ plannedAt: PLANNED_AT, ...options, past: one, live: liveAt(one.keyText) }, request) ?? [],
+      planUndoStep({ plannedAt: PLANNED_AT, ...options, past: one, live: liveAt(one.keyText) }, request) ?? [],
   );
   const objects = live.map((one) => ({
     keyText: one.keyText,

@@ -2,7 +2,7 @@
  * The planner of `quorate undelete`. The planner does no I/O: `read-plan.ts` reads from the cluster, and
  * `undo-writes.ts` writes.
  *
- * `stepFor` has already decided on each key separately, while the old keys were streamed. This file checks
+ * `planUndoStep` has already decided on each key separately, while the old keys were streamed. This file checks
  * the resulting steps together: their leases and owners, the order of the writes, and the hazards that only
  * the user can rule out.
  */
@@ -10,7 +10,7 @@ import { mayRepeatRun } from "./cron-jobs";
 import type { KubernetesObject } from "./kubernetes-objects";
 import { withOwnership, type OtherOwners } from "./ownership";
 import { isWrite, listKeyNames, withEndedLeases, type UndoRequest, type UndoStep } from "./undo-step";
-import { writeOrder, type WriteOrder } from "./write-order";
+import { planWriteOrder, type WriteOrder } from "./write-order";
 
 /** The values that `quorate undelete --confirm` accepts. Each value lets the undo go ahead despite one kind of hazard. */
 export const CONFIRMATIONS = ["controllers-stopped", "address-conflict", "encryption-key"] as const;
@@ -77,7 +77,7 @@ export function planUndo(
     return withEndedLeases({ ...step, action, isUncertain }, context.endedLeases);
   });
   const steps = withOwnership(adjustedSteps, context);
-  const order = writeOrder(steps);
+  const order = planWriteOrder(steps);
   const objectWrites = steps.filter((step) => isWrite(step) && step.object !== undefined);
   return {
     steps,

@@ -124,7 +124,7 @@ const LISTED_KEYS_MAX = 10;
  * interrupted attempt at the same plan has already written the key, the returned step has `writtenAtRevision`
  * set.
  */
-export function stepFor(versions: KeyVersions, request: UndoRequest): UndoStep | undefined {
+export function planUndoStep(versions: KeyVersions, request: UndoRequest): UndoStep | undefined {
   const { past, live, plannedAt, planned, latestCandidateRevision } = versions;
   if (
     live !== undefined &&

@@ -3,7 +3,7 @@ import { compare, KeyValue, QuorateError, type QuorateClient } from "@quorate/cl
 import { kubernetesObjectOf } from "./kubernetes-objects";
 import type { UndoStep } from "./undo-step";
 import { writeUndo } from "./undo-writes";
-import { writeOrder } from "./write-order";
+import { planWriteOrder } from "./write-order";
 
 const keyValue = (
   key: string,
@@ -70,7 +70,7 @@ function cluster(steps: readonly UndoStep[], { keysMax = 128, losesAnswer: loses
   } as unknown as QuorateClient;
   const run = async () =>
     Object.fromEntries(
-      (await writeUndo(writeOrder(steps), client)).map(({ past, action }) => [past.keyText, action]),
+      (await writeUndo(planWriteOrder(steps), client)).map(({ past, action }) => [past.keyText, action]),
     );
   return { stored, transactions, run };
 }

@@ -8,7 +8,7 @@
 import { equalBytes, pause, pushAll } from "@quorate/base";
 import { compare, operation, QuorateError, type KeyValue, type QuorateClient } from "@quorate/client";
 import { forEachConcurrently, withRetries } from "../../connection/retries";
-import { endedLeases, firstVersionOf } from "./read-plan";
+import { findEndedLeases, firstVersionOf } from "./read-plan";
 import {
   hasSameContent,
   isRecreatedObject,
@@ -76,7 +76,7 @@ class UndoWriter {
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === "NOT_FOUND") {
-        const endedLeaseIds = await endedLeases(
+        const endedLeaseIds = await findEndedLeases(
           steps.filter(({ leaseHandling }) => leaseHandling !== "ended"),
           this.client,
         );

@@ -10,25 +10,25 @@ import { printChunks } from "../../output/print-chunks";
 import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { ProgressLine } from "../../terminal/progress-line";
-import { timeText } from "../../terminal/time-text";
-import { wholeNumber } from "../../terminal/whole-number";
+import { isoTimeText } from "../../terminal/time-text";
+import { parseWholeNumber } from "../../terminal/whole-number";
 import { originalArgs } from "../../terminal/arg-bytes";
 import type { BackupChoice } from "../restore/restore-flags";
 import { parseMoment, type Moment } from "../past/as-of";
 import { backupPages } from "../past/backup-pages";
 import { findBackupsToRead } from "../past/find-backups";
-import { lastDeletion } from "./last-deletion";
+import { findLastDeletion } from "./last-deletion";
 import { requireWritableKeys } from "./long-keys";
 import { namespaceWarnings, type KubernetesNamespace } from "./namespace-warnings";
 import { currentHeader, type KeySelection } from "../past/cluster-reads";
 import { pastKeys, type PastKeys } from "../past/past-keys";
 import { pinnedMoment, planName, parsePlanName, type PlanIdentity } from "./plan-name";
-import { readPlan, type DetailedUndoPlan } from "./read-plan";
-import { checkResult } from "./result-check";
+import { readUndoPlan, type DetailedUndoPlan } from "./read-plan";
+import { checkRestoredObjects } from "./result-check";
 import { isSnapshotFile, Snapshot } from "../past/snapshot";
 import { requireOwnSnapshot } from "../past/snapshot-origin";
 import { revertUndoCommand } from "./revert-undo";
-import { renderDifferences, renderPlan, planSummaryLines } from "./undo-output";
+import { renderDifferences, renderUndoPlan, planSummaryLines } from "./undo-output";
 import { confirmationsOf, isNotRestored, unconfirmedHazards } from "./undo-plan";
 import { isWrite, keyCountText, listKeyNames, type UndoStep } from "./undo-step";
 import { writeUndo } from "./undo-writes";
@@ -69,7 +69,7 @@ const SLOW_WRITE_MS = 5000;
  * @param key The key or prefix to restore. With `--kubernetes-namespace`, this is the API server's key
  *   prefix, and is optional.
  */
-export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promise<void> {
+export async function runUndo(key: Uint8Array | undefined, flags: UndoFlags): Promise<void> {
   const { asOf, replace: replaced = [], rerun = [], showSecrets } = flags;
   const format = parseOutputFormat(flags.writeOut);
   const namespace = parseNamespace(key, flags);
@@ -101,12 +101,12 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
       time: Date.now(),
     };
     using valueSpool = new ValueSpool();
-    const plan = await readPlan(pastKeys, undoRequest, client, valueSpool).catch(explainCompaction);
+    const plan = await readUndoPlan(pastKeys, undoRequest, client, valueSpool).catch(explainCompaction);
     requireArgumentsMatch(plan, pastKeys, pastStateChoice);
     const isUnreviewed = plan.steps.some(({ action }) => action === "uncertain");
     const nameOfPlan = planRequest && planName({ ...plan, source: pastKeys.source, isUnreviewed }, planRequest);
     const viewOptions = { format, showSecrets, name: nameOfPlan, deletions: pastKeys.deletions };
-    await printChunks(renderPlan(plan, viewOptions));
+    await printChunks(renderUndoPlan(plan, viewOptions));
     if (format !== "json") await printChunks(renderDifferences(plan.steps, viewOptions), process.stderr);
     const warnings = namespace ? await namespaceWarnings(namespace, plan.steps, client) : [];
     for (const line of [...pastKeys.warnings, ...planSummaryLines(plan, pastKeys, viewOptions), ...warnings])
@@ -124,8 +124,8 @@ async function readPastKeys(
   const { flags, selection, snapshot, moment, earlierPlan } = pastStateChoice;
   const findBackups = (reason: string): Promise<BackupChoice> => findBackupsToRead(flags, cluster, reason);
   if (moment === undefined) {
-    const afterRevision = flags.rev === undefined ? undefined : wholeNumber("--rev", flags.rev);
-    if (flags.from === undefined) return await lastDeletion(selection.range, afterRevision, client);
+    const afterRevision = flags.rev === undefined ? undefined : parseWholeNumber("--rev", flags.rev);
+    if (flags.from === undefined) return await findLastDeletion(selection.range, afterRevision, client);
     const pages = backupPages({ ...flags, ...(await findBackups("")) }, selection, client);
     return { source: "backups", pages, warnings: [], gaps: [] };
   }
@@ -142,7 +142,7 @@ async function readPastKeys(
       gaps: [],
     };
   }
-  if ("time" in moment) printToStderr(`Going back to ${timeText(moment.time)}.`);
+  if ("time" in moment) printToStderr(`Going back to ${isoTimeText(moment.time)}.`);
   const request = {
     moment:
       earlierPlan?.source === "history" && !earlierPlan.isUnreviewed
@@ -251,7 +251,7 @@ async function carryOutAndCheck(
     ...(await writeWithProgress(plan, retryHint, client)),
   ];
   printToStderr(`${keyCountText(finishedSteps.filter(isWrite).length)} came back.`);
-  await checkResult([...plan.alreadyWrittenSteps, ...finishedSteps], client);
+  await checkRestoredObjects([...plan.alreadyWrittenSteps, ...finishedSteps], client);
   // Skipping an object that a Kubernetes controller manages is normally no failure. But if the undo restored
   // no key and found no key unchanged, every skipped key counts as a failure.
   const unrestoredSteps =

@@ -70,7 +70,7 @@ const PASSIVE_RESOURCES = [
   "services/endpoints",
 ];
 
-export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
+export function planWriteOrder(steps: readonly UndoStep[]): WriteOrder {
   const writes = steps.filter(isWrite).sort((a, b) => a.past.createRevision - b.past.createRevision);
   const nonKubernetesGroups = writes.filter(({ object }) => object === undefined).map((step) => [step]);
   const objectSteps = writes.filter(({ object }) => object !== undefined);

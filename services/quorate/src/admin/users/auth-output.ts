@@ -27,7 +27,7 @@ import { printCall } from "../../connection/printed-call";
 // The output of the user, role and auth commands matches etcdctl's. Only the table format is an addition.
 
 /** Makes a change to users or roles, and prints `successMessage`. */
-export function printChange(
+export function printAuthChange(
   flags: OutputFlags,
   successMessage: string,
   change: (auth: ClusterAuth, options: CallOptions) => Promise<unknown>,

@@ -1,10 +1,10 @@
 import { everyKey, exactly, type KeyAccess, type KeyRange } from "@quorate/client";
 import { Command } from "commander";
 import { usageError } from "../../terminal/command-error";
-import { clusterCommand, type OutputFlags, rangeArguments } from "../../connection/cluster-command";
+import { clusterCommand, type OutputFlags, addRangeArguments } from "../../connection/cluster-command";
 import type { Dialect } from "../../client/dialect";
 import { keyRange, type KeyFlags } from "../../client/range-flags";
-import { rangeText, renderNames, renderRole, printChange } from "./auth-output";
+import { rangeText, renderNames, renderRole, printAuthChange } from "./auth-output";
 import { printCall } from "../../connection/printed-call";
 
 type RangeFlags = OutputFlags & Omit<KeyFlags, "rangeEnd"> & { readonly all?: boolean };
@@ -20,7 +20,7 @@ export function roleCommand(dialect: Dialect): Command {
         .description("add a role, which may use no keys yet")
         .argument("<role>")
         .action((role: string, flags: OutputFlags) =>
-          printChange(flags, `Role ${role} created`, (auth, options) => auth.addRole(role, options)),
+          printAuthChange(flags, `Role ${role} created`, (auth, options) => auth.addRole(role, options)),
         ),
     )
     .addCommand(
@@ -28,7 +28,7 @@ export function roleCommand(dialect: Dialect): Command {
         .description("delete a role, and take it from all users")
         .argument("<role>")
         .action((role: string, flags: OutputFlags) =>
-          printChange(flags, `Role ${role} deleted`, (auth, options) => auth.removeRole(role, options)),
+          printAuthChange(flags, `Role ${role} deleted`, (auth, options) => auth.removeRole(role, options)),
         ),
     )
     .addCommand(
@@ -59,7 +59,7 @@ export function roleCommand(dialect: Dialect): Command {
 }
 
 function grantPermissionCommand(dialect: Dialect): Command {
-  return rangeArguments(
+  return addRangeArguments(
     clusterCommand("grant-permission")
       .description("let a role use a key or a range of keys")
       .argument("<role>")
@@ -78,7 +78,7 @@ function grantPermissionCommand(dialect: Dialect): Command {
         if (dialect === "quorate" && key.length === 0 && flags.all !== true)
           throw usageError("The key is empty. To grant every key, give '' --prefix --all.");
         const range = permittedRange(key, rangeEnd, flags);
-        await printChange(flags, `Role ${role} updated`, (auth, options) =>
+        await printAuthChange(flags, `Role ${role} updated`, (auth, options) =>
           auth.grantPermission(role, access, range, options),
         );
       },
@@ -86,7 +86,7 @@ function grantPermissionCommand(dialect: Dialect): Command {
 }
 
 function revokePermissionCommand(): Command {
-  return rangeArguments(
+  return addRangeArguments(
     clusterCommand("revoke-permission")
       .description("revoke a permission, for the same key or range as it was granted")
       .argument("<role>"),
@@ -94,7 +94,7 @@ function revokePermissionCommand(): Command {
     const range = permittedRange(key, rangeEnd, flags);
     const keysText = rangeText({ ...range, start: key });
     const description = `${range.end === undefined ? "key" : "range"} ${keysText}`;
-    await printChange(flags, `Permission of ${description} is revoked from role ${role}`, (auth, options) =>
+    await printAuthChange(flags, `Permission of ${description} is revoked from role ${role}`, (auth, options) =>
       auth.revokePermission(role, range, options),
     );
   });

@@ -3,7 +3,7 @@ import { usageError, CommandError } from "../../terminal/command-error";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, textLine } from "../../output/output-format";
-import { renderNames, renderRole, renderUser, printChange } from "./auth-output";
+import { renderNames, renderRole, renderUser, printAuthChange } from "./auth-output";
 import { printCall, withHeader } from "../../connection/printed-call";
 import { withTerminal } from "../../terminal/prompt";
 import { argToBytes } from "../../terminal/arg-bytes";
@@ -23,7 +23,7 @@ export function userCommand(): Command {
         .description("delete a user")
         .argument("<user>")
         .action((user: string, flags: OutputFlags) =>
-          printChange(flags, `User ${user} deleted`, (auth, options) => auth.removeUser(user, options)),
+          printAuthChange(flags, `User ${user} deleted`, (auth, options) => auth.removeUser(user, options)),
         ),
     )
     .addCommand(getUserCommand())
@@ -45,7 +45,7 @@ export function userCommand(): Command {
         .argument("<user>")
         .argument("<role>")
         .action((user: string, role: string, flags: OutputFlags) =>
-          printChange(flags, `Role ${role} is granted to user ${user}`, (auth, options) =>
+          printAuthChange(flags, `Role ${role} is granted to user ${user}`, (auth, options) =>
             auth.grantRole(user, role, options),
           ),
         ),
@@ -56,7 +56,7 @@ export function userCommand(): Command {
         .argument("<user>")
         .argument("<role>")
         .action((user: string, role: string, flags: OutputFlags) =>
-          printChange(flags, `Role ${role} is revoked from user ${user}`, (auth, options) =>
+          printAuthChange(flags, `Role ${role} is revoked from user ${user}`, (auth, options) =>
             auth.revokeRole(user, role, options),
           ),
         ),
@@ -82,7 +82,7 @@ function addUserCommand(): Command {
     .addOption(noPasswordOption)
     .action(async (userArgument: string, flags: AddUserFlags) => {
       const { user, password } = await resolveNewUser(userArgument, flags);
-      await printChange(flags, `User ${user} created`, (auth, options) =>
+      await printAuthChange(flags, `User ${user} created`, (auth, options) =>
         auth.addUser(user, password, options),
       );
     });
@@ -136,7 +136,7 @@ function passwordCommand(): Command {
     .argument("<user>")
     .action(async (user: string, flags: PasswordFlags) => {
       const password = await readNewPassword(user, flags.interactive ?? true);
-      await printChange(flags, "Password updated", (auth, options) =>
+      await printAuthChange(flags, "Password updated", (auth, options) =>
         auth.changePassword(user, password, options),
       );
     });
