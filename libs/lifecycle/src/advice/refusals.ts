@@ -27,7 +27,8 @@ export type RefusalReason =
   | { readonly kind: "needs-initial-backup" }
   | { readonly kind: "has-backups"; readonly last: LastBackup }
   | OldInitialBackup
-  // Problems that make it unsafe for the member to vote with its data. Where present, `memberId` is the id that the member must not use again.
+  // Problems that make it unsafe for the member to vote with its data. Where present, `memberId` is the id
+  // that the member must not use again.
   | { readonly kind: "corrupt" | "force-needs-whole-data"; readonly explanation: string }
   | { readonly kind: "retired"; readonly retirement: Retired; readonly memberId: bigint }
   | { readonly kind: "log-lost"; readonly memberId: bigint | undefined }
@@ -66,7 +67,11 @@ export interface RefusalDescription {
  *
  * @param raftNodeDir The raft-node's directory.
  */
-export function describeRefusal(reason: RefusalReason, flags: Flags, raftNodeDir: string): RefusalDescription {
+export function describeRefusal(
+  reason: RefusalReason,
+  flags: Flags,
+  raftNodeDir: string,
+): RefusalDescription {
   const text = refusalText(reason, flags, raftNodeDir);
   const remedy = chooseRemedy(reason, flags);
   return {
@@ -124,10 +129,13 @@ function refusalText(reason: RefusalReason, flags: Flags, raftNodeDir: string): 
         reason.kind === "move-unlisted"
           ? "the member list doesn't have the new address"
           : `no leader has confirmed the new address ${withinTimeoutText}`;
+      const wrongFlagText =
+        flags.movedFrom === undefined ? "" : ` --moved-from names another address, ${flags.movedFrom}.`;
       return (
-        `Cannot start ${name} at ${peerUrls.join()}: its data last ran at ${reason.from.join()}, and ${reasonText}. If the member has moved, run ` +
+        `Cannot start ${name} at ${peerUrls.join()}: its data last ran at ${reason.from.join()}, and ${reasonText}.${wrongFlagText} If the member has moved, run ` +
         `\`etcdctl member update ${hexId(reason.movedId)} --peer-urls=${peerUrls.join()}\` and start it again. If the cluster has no quorum, ` +
-        `or no longer lists this member, start it with \`--moved-from ${reason.from[0]}\`. Never do so with a copy of a member. ` +
+        `or no longer lists this member, or after \`quorate recover\`, start it with \`--moved-from ${reason.from[0]}\`. Then put the new address into ` +
+        "the --initial-cluster of the other members before you start them, or they won't find it. Never use that flag for a copy of a member. " +
         remedyText({ kind: "separate-copy" })
       );
     }
@@ -201,7 +209,8 @@ function refusalText(reason: RefusalReason, flags: Flags, raftNodeDir: string): 
       return `Cannot start ${name} without data: ${reason.verdict.why}.`;
     case "rejoin-refused":
       return `Cannot join the recovered cluster: ${reason.verdict.why}. The former data are kept. To join as a new member, move its data directory away first.`;
-    // This message leaves out the usual explanation of a corruption. That explanation advises letting the member heal (replace itself), which the leader has just refused.
+    // This message leaves out the usual explanation of a corruption. That explanation advises letting the
+    // member heal (replace itself), which the leader has just refused.
     case "healing-refused":
       return `Cannot heal: ${reason.verdict.why}. Its data are kept: ${unusableDataText(reason.dataProblem)}. Keep this directory until the cluster is whole: it may hold the only copy of the newest writes.`;
     case "join-refused":

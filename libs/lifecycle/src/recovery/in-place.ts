@@ -107,7 +107,8 @@ export function findIntentObstacle(
   if (compareLogEnds(log.last, fork!) !== 0) return "log-changed";
   if (isFailover !== true) return undefined;
   if (retirementIn(record, clusterId) !== undefined) return "retired";
-  // An older release stored recovery intents without `nextRevision`. Such an intent dates from before the last upgrade, so it counts as expired.
+  // An older release stored recovery intents without `nextRevision`. Such an intent dates from before the
+  // last upgrade, so it counts as expired.
   const isExpired = nextRevision === undefined || Math.abs(log.readAt - replacedAt) > FAILOVER_INTENT_TTL_MS;
   return isExpired ? "late" : undefined;
 }
@@ -120,13 +121,16 @@ export function recordAfterRecovery(record: MemberRecord, recoveryIntent: Recove
   const { identity, addresses, recovery } = record;
   const { lineage, formerPeers = addresses.formerPeers } = recoveryIntent;
   const { clusterId } = lineage;
-  // `--force-new-cluster` acts only once. If it is recorded as used, that record is moved to the new cluster id, so that the flag doesn't act again.
+  // `--force-new-cluster` acts only once. If it is recorded as used, that record is moved to the new cluster
+  // id, so that the flag doesn't act again.
   const usedForceFlag = identity?.forced && { ...identity.forced, clusterId };
   const nextRecoveryState = recoveryIntent.mayBeUnlisted === true ? "following" : "none";
-  // The member whose data the operator has chosen forgets its own former peer URLs. So it may start at any address, as it may after a recovery that restores the data.
-  const ownPeerUrls = recoveryIntent.isSource ? undefined : addresses.own;
   return {
-    ...withAddresses(record, { own: ownPeerUrls, formerPeers, predecessorPeers: identity?.peers, rejoin: undefined }),
+    ...withAddresses(record, {
+      formerPeers,
+      predecessorPeers: identity?.peers,
+      rejoin: undefined,
+    }),
     identity: identity && { ...identity, clusterId, forced: usedForceFlag },
     lineage,
     recovery:

@@ -31,7 +31,10 @@ describe("data at a new peer URL", () => {
 
   it("start if --moved-from names their last address, and not an earlier one", () => {
     expect(decideNext({ movedFrom: "http://old" }, DIRECTORY)).toMatchObject(CONFIRMED);
-    expect(decideNext({ movedFrom: "http://older" }, DIRECTORY).kind).toBe("refuse");
+    expect(nextStepWithAdvice({ movedFrom: "http://older" }, DIRECTORY)).toMatchObject({
+      kind: "refuse",
+      text: expect.stringContaining("--moved-from names another address, http://older"),
+    });
   });
 
   it.each([
@@ -57,13 +60,15 @@ describe("data at a new peer URL", () => {
     expect(decideNext({}, DIRECTORY)).toEqual({ kind: "refuse", reason: expect.anything() });
   });
 
-  it("start if the operator has recovered the cluster from them", () => {
+  it("are refused after a recovery too, because the former members would not find them", () => {
     const record = recordAfterRecovery(DIRECTORY.record, {
       lineage: { clusterId: 9n, ancestors: [] },
       isSource: true,
     });
-    expect(decideNext({}, { record }, { serverInfos: [] }, OFFLINE).kind).toBe("connect");
-    expect(record.addresses.own).toBeUndefined();
+    expect(nextStepWithAdvice({}, { record })).toMatchObject({
+      kind: "refuse",
+      text: expect.stringMatching(/quorate recover.*--moved-from.*--initial-cluster of the other members/),
+    });
   });
 
   it("wait a while for a leader, and then exit so that a supervisor tries again", () => {

@@ -26,18 +26,17 @@ export function confirmMove(startInput: StartInput, identity: Identity): Step | 
   const formerUrls = abandonedPeerUrls(startInput, identity);
   // The move is stored only once it is confirmed, so that a refused start leaves no trace.
   const movedRecord = recordAfterMove(startInput, identity) ?? directory.record;
-  const recordMoveStep = write(withAddresses(movedRecord, { own: flags.peerUrls }), {
-    kind: "moved",
-    from: formerUrls,
-  });
-  if (flags.movedFrom !== undefined && haveCommonAddress(formerUrls, [flags.movedFrom])) return recordMoveStep;
+  const confirmedRecord = withAddresses(movedRecord, { own: flags.peerUrls });
+  // The warning says how to separate a copy. It is needless if the member list has the new address.
+  if (flags.movedFrom !== undefined && haveCommonAddress(formerUrls, [flags.movedFrom]))
+    return write(confirmedRecord, { kind: "moved", from: formerUrls });
 
   // If several members move at once, the cluster has no leader to ask. So the member first checks the member
   // list in its own data, which may have the new address already.
   if (network === undefined) {
     const { storedPeerUrls } = responses;
     if (storedPeerUrls === undefined) return ask({ about: "storedPeerUrls", self: identity.memberId });
-    if (haveCommonAddress(storedPeerUrls, flags.peerUrls)) return recordMoveStep;
+    if (haveCommonAddress(storedPeerUrls, flags.peerUrls)) return write(confirmedRecord);
   }
 
   // The member list may have been updated while this member was down, so the member connects and asks the
@@ -59,13 +58,16 @@ export function confirmMove(startInput: StartInput, identity: Identity): Step | 
     clusterId === identity.clusterId &&
     ownListEntry !== undefined &&
     haveCommonAddress(ownListEntry.peerUrls, flags.peerUrls);
-  return isNewAddressListed ? recordMoveStep : refuse({ kind: "move-unlisted", ...moveDetails });
+  return isNewAddressListed ? write(confirmedRecord) : refuse({ kind: "move-unlisted", ...moveDetails });
 }
 
 function needsConfirmation(startInput: StartInput, identity: Identity): boolean {
   const { record } = startInput.directory;
   const formerUrls = lastListenedUrls(startInput);
-  if (abandonedPeerUrls(startInput, identity).length === 0 || haveCommonAddress(formerUrls, startInput.flags.peerUrls))
+  if (
+    abandonedPeerUrls(startInput, identity).length === 0 ||
+    haveCommonAddress(formerUrls, startInput.flags.peerUrls)
+  )
     return false;
   // A member that knows no other member needs no confirmation: even if it is a clone, it can't connect to its
   // original's cluster.
@@ -73,7 +75,10 @@ function needsConfirmation(startInput: StartInput, identity: Identity): boolean 
   return urlsToProbeForOtherClusters({ record, members: [] }).some((url) => !ownUrls.includes(url));
 }
 
-/** Whether two lists of URLs have a host and port in common. The scheme is ignored, so that turning on TLS doesn't count as moving to a new address. */
+/**
+ * Whether two lists of URLs have a host and port in common. The scheme is ignored, so that turning on TLS
+ * doesn't count as moving to a new address.
+ */
 function haveCommonAddress(urls: readonly string[], otherUrls: readonly string[]): boolean {
   const addresses = otherUrls.map(withoutScheme);
   return urls.some((url) => addresses.includes(withoutScheme(url)));
