@@ -16,7 +16,10 @@ import {
  */
 export interface AuthState {
   readonly isEnabled: boolean;
-  /** The auth revision. It grows when a user or role changes, when authentication is turned off, and when the token key is replaced. */
+  /**
+   * The auth revision. It grows when a user or role changes, when authentication is turned off, and when the
+   * token key is replaced.
+   */
   readonly revision: number;
   /**
    * The key, in hexadecimal, with which gateways sign tokens. The key is empty until authentication is first
@@ -115,7 +118,9 @@ function setTokenKey(
 ): AuthChange {
   if (!state.isEnabled) return undefined;
   if (!replaces) return state.tokenKey === "" ? { tokenKey } : undefined;
-  // Members reject a token that is older than the auth revision, or older than its user's `since` (the revision from which the user's tokens are valid). Raising both revisions invalidates the old tokens, even at gateways that still have the old signing key.
+  // Members reject a token that is older than the auth revision, or older than its user's `since` (the
+  // revision from which the user's tokens are valid). Raising both revisions invalidates the old tokens, even
+  // at gateways that still have the old signing key.
   const revision = state.revision + 1;
   const users = [...state.users].map(([name, user]) => [name, { ...user, since: revision }] as const);
   return { tokenKey, revision, users: new Map(users) };

@@ -12,7 +12,10 @@ interface WatchLogin {
    * `undefined` if a client certificate identifies the user.
    */
   readonly since: number | undefined;
-  /** The auth revision at the last permission check. It is `undefined` for etcd's "simple" tokens. Such a token is tied to the password, so a password change ends its watches. */
+  /**
+   * The auth revision at the last permission check. It is `undefined` for etcd's "simple" tokens. Such a
+   * token is tied to the password, so a password change ends its watches.
+   */
   readonly checkedRevision: number | undefined;
 }
 
@@ -22,7 +25,10 @@ interface WatchLogin {
  * the read permission.
  */
 export class WatchRights {
-  /** The login that was recorded for the stream's watches. `undefined` until a watch is checked while authentication is on. */
+  /**
+   * The login that was recorded for the stream's watches. `undefined` until a watch is checked while
+   * authentication is on.
+   */
   #login: WatchLogin | undefined;
 
   /**
@@ -41,7 +47,10 @@ export class WatchRights {
     return typeof caller === "string" ? undefined : caller.user;
   }
 
-  /** Checks that the stream's caller may start to watch all of these ranges, and returns the error code if not. The users and roles in `access` must be as up to date as a linearizable read. */
+  /**
+   * Checks that the stream's caller may start to watch all of these ranges, and returns the error code if
+   * not. The users and roles in `access` must be as up to date as a linearizable read.
+   */
   checkNewWatch(access: AccessControl, ranges: readonly KeyRange[]): AccessErrorCode | undefined {
     const { state } = access;
     if (!state.isEnabled) return undefined;

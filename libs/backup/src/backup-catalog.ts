@@ -25,7 +25,9 @@ interface CatalogEntry {
 /** The views that are computed from the catalog's entries, and cached until an entry changes. */
 interface CatalogViews {
   readonly histories: readonly History<BackupRecord>[];
-  /** Like `histories`, but including the backups that are encrypted with other keys. Computed on first use. */
+  /**
+   * Like `histories`, but including the backups that are encrypted with other keys. Computed on first use.
+   */
   historiesIncludingOtherKeys?: readonly History<BackupRecord>[];
   /** The backup history of the cluster that this agent backs up. */
   readonly ownHistory: History<BackupRecord> | undefined;
@@ -65,7 +67,11 @@ export class BackupCatalog {
     return this.#views.histories;
   }
 
-  /** Like `histories`, but includes the backups that are encrypted with other keys. Such backups can reveal that an unrelated cluster uses the same target. They can also reveal a rollback of this cluster that happened before the encryption key was rotated. */
+  /**
+   * Like `histories`, but includes the backups that are encrypted with other keys. Such backups can reveal
+   * that an unrelated cluster uses the same target. They can also reveal a rollback of this cluster that
+   * happened before the encryption key was rotated.
+   */
   get historiesIncludingOtherKeys(): readonly History<BackupRecord>[] {
     const views = this.#views;
     const backupsWithOtherKeys = views.problems.flatMap(({ unverified }) => unverified ?? []);
@@ -116,7 +122,8 @@ export class BackupCatalog {
   /**
    * Lists the backup target, to find backups that other processes have added, changed or removed.
    *
-   * @param retriesUnreadable Whether to read again the backups that the store refused to deliver. The cause of a refusal may be gone even though the listing looks the same.
+   * @param retriesUnreadable Whether to read again the backups that the store refused to deliver. The cause
+   *   of a refusal may be gone even though the listing looks the same.
    * @returns The problems that are new.
    * @throws {BlobStoreError}
    */
@@ -167,7 +174,9 @@ export class BackupCatalog {
   }
 
   async #refresh(retriesUnreadable: boolean): Promise<readonly BackupProblem[]> {
-    // Remember which backups are known before the listing starts. Only these may be dropped if the listing lacks them. A backup that this process adds during the listing may be missing from the listing, but still exists.
+    // Remember which backups are known before the listing starts. Only these may be dropped if the listing
+    // lacks them. A backup that this process adds during the listing may be missing from the listing, but
+    // still exists.
     const idsBeforeListing = [...this.#entries.keys()];
     const isCachedAndUnchanged = (id: string, listedBackup: ListedBackup): boolean => {
       const entry = this.#entries.get(id);

@@ -29,7 +29,11 @@ export interface ListedBackup
 /** A directory with segments of a continuous backup, as a listing shows it. See `segment-directories.ts`. */
 export interface ListedDirectory {
   readonly name: string;
-  /** The directory's marker blobs, whose names carry information. First come the "open" markers, which say that the directory may hold backups. Then come the "floor" markers, which record the lowest sequence number still in use. */
+  /**
+   * The directory's marker blobs, whose names carry information. First come the "open" markers, which say
+   * that the directory may hold backups. Then come the "floor" markers, which record the lowest sequence
+   * number still in use.
+   */
   readonly markers: readonly BlobInfo[];
   /** The lowest sequence number that a backup in this directory can still have. */
   readonly floor: number;
@@ -57,7 +61,8 @@ export async function listCluster(store: BlobStore, cluster: string): Promise<Cl
     getOrCreateMarkerList(refusal.blob),
   ))
     getOrCreateMarkerList(blob.name).push(blob);
-  // Some stores keep no delete markers (S3's tombstones for deleted objects). There a listing of all segments is cheap. Such a listing also finds a segment directory whose "open" marker blobs are lost.
+  // Some stores keep no delete markers (S3's tombstones for deleted objects). There a listing of all segments
+  // is cheap. Such a listing also finds a segment directory whose "open" marker blobs are lost.
   if (store.hasNoDeleteMarkers === true)
     for await (const { name } of store.list(`${cluster}/${SEGMENTS_DIRECTORY}/`, (refusal) =>
       getOrCreateMarkerList(refusal.blob),

@@ -1,5 +1,6 @@
 /**
- * The names of a cluster's blobs. FOLDER is a directory of segments (see `segment-directories.ts`), and NNNN is a sequence number in that directory.
+ * The names of a cluster's blobs. FOLDER is a directory of segments (see `segment-directories.ts`), and NNNN
+ * is a sequence number in that directory.
  *
  * - `CLUSTER/ID/PART`: a blob of a backup that stays until retention removes it.
  * - `CLUSTER/pieces/FOLDER/NNNN-ID/PART`: a blob of a backup that waits for a merge.
@@ -20,7 +21,10 @@ export const BACKUP_ID_PREFIXES = ["1", "2"];
 /** The directory of the "open" marker blobs. Each marker names a segment directory that may hold backups. */
 export const OPEN_MARKERS_DIRECTORY = "open";
 export const SEGMENTS_DIRECTORY = "pieces";
-/** Begins the name of a marker blob that records the lowest sequence number still in use in a segment directory. */
+/**
+ * Begins the name of a marker blob that records the lowest sequence number still in use in a segment
+ * directory.
+ */
 export const FLOOR_MARKER_PREFIX = "floor-";
 
 const SEQUENCE_NUMBER_DIGITS = 4;

@@ -77,13 +77,19 @@ export interface RepositoryContents {
    * or has lost its manifest.
    */
   readonly unfinished: readonly string[];
-  /** The names of segment directories that seem never to have held a segment, although a marker blob lists them as open (possibly holding segments). */
+  /**
+   * The names of segment directories that seem never to have held a segment, although a marker blob lists
+   * them as open (possibly holding segments).
+   */
   readonly emptyDirectories?: readonly string[] | undefined;
 }
 
 /** Options for storing a backup. */
 export interface StorageOptions {
-  /** Set if the backup must be stored quickly. A small backup is then not read back for verification, so storing it takes only two requests. The caller must verify the backup later. Implies `awaitsMerge`. */
+  /**
+   * Set if the backup must be stored quickly. A small backup is then not read back for verification, so
+   * storing it takes only two requests. The caller must verify the backup later. Implies `awaitsMerge`.
+   */
   readonly isUrgent?: boolean;
   /**
    * The backup will soon be merged and removed, so it goes into a directory for continuous-backup segments.
@@ -102,7 +108,10 @@ interface LoadResult {
   readonly problem?: RepositoryProblem | undefined;
 }
 
-/** The maximum size of an urgent backup that is stored without being read back for verification. A larger urgent backup is verified, because it is late anyway. */
+/**
+ * The maximum size of an urgent backup that is stored without being read back for verification. A larger
+ * urgent backup is verified, because it is late anyway.
+ */
 const URGENT_BYTES_MAX = 16 * 1024 * 1024;
 /** Progress is reported each time this many bytes of rows have been processed. */
 const PROGRESS_INTERVAL_BYTES = 1024 * 1024;
@@ -196,7 +205,9 @@ export class BackupRepository {
     decodeManifest(id, encodedManifest, key);
     if (!isUrgent || hashingStream.bytes > URGENT_BYTES_MAX)
       await this.verify(manifest, (bytes) => onProgress({ phase: "verify", bytes }));
-    await store.write(this.#blobName(initialFields, "manifest"), toAsyncIterable([encodedManifest]), { isUrgent });
+    await store.write(this.#blobName(initialFields, "manifest"), toAsyncIterable([encodedManifest]), {
+      isUrgent,
+    });
     return manifest;
   }
 
@@ -271,7 +282,9 @@ export class BackupRepository {
       let failureCount = 0;
       const results = await inParallel(backupsToLoad, ([id, listedBackup]) =>
         this.#load(listedBackup, wantsTimestamps).catch((error: unknown): LoadResult => {
-          // A server may fail for only one object. So a failure is recorded as a problem of this backup, unless many requests fail. The store is then listed again, which shows whether the rest of it works.
+          // A server may fail for only one object. So a failure is recorded as a problem of this backup,
+          // unless many requests fail. The store is then listed again, which shows whether the rest of it
+          // works.
           if (!(error instanceof BlobStoreError) || (failureCount += 1) >= CONCURRENT_REQUESTS_MAX)
             throw error;
           return { problem: { id, error: new BackupUnreadableError(id, error.message, error) } };
@@ -443,7 +456,9 @@ export class BackupRepository {
     let manifest: Manifest | undefined;
     try {
       manifest = await this.#readManifest(listedBackup, wantsTimestamps);
-      // A listing is not atomic. It may show the manifest, but miss the data blob that was written just before. So if the listing lacks a data blob of the expected size, the backup's directory is listed again.
+      // A listing is not atomic. It may show the manifest, but miss the data blob that was written just
+      // before. So if the listing lacks a data blob of the expected size, the backup's directory is listed
+      // again.
       const [confirmedListing] =
         listedBackup.data?.bytes === manifest.data.bytes
           ? [listedBackup]
@@ -457,8 +472,17 @@ export class BackupRepository {
       if (error instanceof BlobMissingError || error instanceof BackupRemovedError) return {};
       if (!isBackupProblem(error)) throw error;
       if (error instanceof BackupKeyError && this.key !== undefined) {
-        const repositoryWithoutKey = new BackupRepository({ ...this.options, key: undefined }, this.dependencies);
-        return { problem: { id, error, unverified: (await repositoryWithoutKey.#load(listedBackup, () => false)).manifest } };
+        const repositoryWithoutKey = new BackupRepository(
+          { ...this.options, key: undefined },
+          this.dependencies,
+        );
+        return {
+          problem: {
+            id,
+            error,
+            unverified: (await repositoryWithoutKey.#load(listedBackup, () => false)).manifest,
+          },
+        };
       }
       return { ...(manifest && { manifest }), problem: { id, error, manifest } };
     }

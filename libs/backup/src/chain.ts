@@ -25,9 +25,15 @@ export interface BackupChain<B extends BackupRecord = Manifest> {
   readonly chain: readonly B[];
   /** The revision at which the restore stops. The last backup may go further. */
   readonly revision: number;
-  /** The Raft log index at which the restore ends. Normally it is the last index of the chain's final backup. If that backup was merged from segments, it is the last index of the segment at which the restore stops. */
+  /**
+   * The Raft log index at which the restore ends. Normally it is the last index of the chain's final backup.
+   * If that backup was merged from segments, it is the last index of the segment at which the restore stops.
+   */
   readonly index: number;
-  /** The id of the backup or segment at which the restore stops. The id can be given to a later restore to select the same point, even after the segment has been merged. */
+  /**
+   * The id of the backup or segment at which the restore stops. The id can be given to a later restore to
+   * select the same point, even after the segment has been merged.
+   */
   readonly id: string;
   /** When the final backup or segment was made, in milliseconds since 1970. */
   readonly createdAt: number;
@@ -56,14 +62,20 @@ export interface RestorableEnd<B extends BackupRecord> extends SegmentEnd {
   readonly link: BackupLink<B>;
 }
 
-/** The maximum time difference when a backup id is looked up among the segments of a merged backup. The times need not be equal, because the agent's next segment may replace a manual backup. The id of the manual backup must then select that segment. */
+/**
+ * The maximum time difference when a backup id is looked up among the segments of a merged backup. The times
+ * need not be equal, because the agent's next segment may replace a manual backup. The id of the manual
+ * backup must then select that segment.
+ */
 export const SEGMENT_MATCH_TOLERANCE_MS = 60_000;
 
 /** The maximum number of revision ranges in an error message. The newest ones are shown. */
 const REVISION_RANGES_SHOWN_MAX = 8;
 
 /**
- * Finds the chain of backups that restores a target revision or time. Users, roles and leases can only be restored as they were at the end of a backup, because they have no old revisions. So the chain ends with the backup that is nearest to the target.
+ * Finds the chain of backups that restores a target revision or time. Users, roles and leases can only be
+ * restored as they were at the end of a backup, because they have no old revisions. So the chain ends with
+ * the backup that is nearest to the target.
  *
  * @param manifests The manifests of one cluster history, oldest first. `planRestore` chooses the history.
  * @throws {NoSuchBackupError} There is no such chain. The message lists the available revisions.
@@ -176,14 +188,15 @@ function findEndsContainingRevision<B extends BackupRecord>(
     return restorePoints.filter(
       (end, position) =>
         end.revision === revision ||
-        (end.revision > revision && revision > (restorePoints[position - 1]?.revision ?? baseRevisionOf(link))),
+        (end.revision > revision &&
+          revision > (restorePoints[position - 1]?.revision ?? baseRevisionOf(link))),
     );
   });
 }
 
 /**
- * Returns the chain of backups that restores `revision`. `restorePoint` is the end of the backup or segment that
- * contains the revision.
+ * Returns the chain of backups that restores `revision`. `restorePoint` is the end of the backup or segment
+ * that contains the revision.
  */
 export function chainToEnd<B extends BackupRecord>(
   backups: readonly B[],
@@ -203,13 +216,21 @@ export function chainToEnd<B extends BackupRecord>(
   };
 }
 
-/** Returns the id by which the list of backups refers to the end of this chain. If the chain stops at the end of its final backup, that is the backup's id. If it stops in the middle of that backup, the list has no such entry, so the chain's own id is returned. */
+/**
+ * Returns the id by which the list of backups refers to the end of this chain. If the chain stops at the end
+ * of its final backup, that is the backup's id. If it stops in the middle of that backup, the list has no
+ * such entry, so the chain's own id is returned.
+ */
 export function listedIdOf({ chain, id }: BackupChain<BackupRecord>): string {
   const finalBackup = chain.at(-1)!;
   return id === idOfEnd(endOf(finalBackup)) ? finalBackup.id : id;
 }
 
-/** Returns a link for each backup that has a complete chain back to a full backup. A link is a node of a linked list: it holds a backup and points to the previous link of the chain. The map is keyed by backup id, and has the order of `backups`. */
+/**
+ * Returns a link for each backup that has a complete chain back to a full backup. A link is a node of a
+ * linked list: it holds a backup and points to the previous link of the chain. The map is keyed by backup id,
+ * and has the order of `backups`.
+ */
 export function chainLinksById<B extends BackupRecord>(
   backups: readonly B[],
 ): ReadonlyMap<string, BackupLink<B>> {
@@ -223,7 +244,8 @@ export function chainLinksById<B extends BackupRecord>(
       current !== undefined && !links.has(current.id);
       current = findParent(backupsById, current)
     ) {
-      links.set(current.id, undefined); // marks the backup as visited, so that the loop ends if the parents form a cycle
+      // Marks the backup as visited, so that the loop ends if the parents form a cycle.
+      links.set(current.id, undefined);
       ancestorsWithoutLink.push(current);
     }
     for (const chainBackup of ancestorsWithoutLink.toReversed()) {
@@ -278,7 +300,8 @@ function nearestChain(
     .filter(({ link }) => link.backup.clusterId === newestClusterId)
     .sort((a, b) => a.revision - b.revision || a.index - b.index);
   const nearestPoint =
-    pointsOfNewestCluster.findLast((end) => end.revision === revision && end.time <= time) ?? pointsOfNewestCluster[0];
+    pointsOfNewestCluster.findLast((end) => end.revision === revision && end.time <= time) ??
+    pointsOfNewestCluster[0];
   const [pointWithShortestChain] = pointsOfNewestCluster
     .filter((end) => end.revision === nearestPoint?.revision && end.index === nearestPoint.index)
     .toReversed()

@@ -1,9 +1,14 @@
 /**
- * Detects whether a cluster was rolled back since a backup, and so has lost log entries that the backup contains. This works even after the cluster has compacted the revisions of that time.
+ * Detects whether a cluster was rolled back since a backup, and so has lost log entries that the backup
+ * contains. This works even after the cluster has compacted the revisions of that time.
  *
- * A member's data can be rolled back to an old copy only while the member is down. So each member keeps a list of its process starts beside its data. Each start has a random nonce and the last log index at that time. A backup records the current start of each running member. A member still has the backup's entries if its list has that start, and no later start with a shorter log.
+ * A member's data can be rolled back to an old copy only while the member is down. So each member keeps a
+ * list of its process starts beside its data. Each start has a random nonce and the last log index at that
+ * time. A backup records the current start of each running member. A member still has the backup's entries if
+ * its list has that start, and no later start with a shorter log.
  *
- * Terms and incarnations (the member's count of its starts) can't show a rollback, because an old copy reuses the same numbers. Times can't show it either, because clocks jump.
+ * Terms and incarnations (the member's count of its starts) can't show a rollback, because an old copy reuses
+ * the same numbers. Times can't show it either, because clocks jump.
  */
 import * as z from "zod";
 
@@ -30,7 +35,11 @@ export interface ObservedState {
 
 const RECORDED_STARTS_MAX = 32;
 
-/** Adds a process start to a member's list of starts. Each start has an incarnation number, which counts up by one. If a number is skipped, the list lacks a start, at which the member's data may have been rolled back. The older starts are then dropped. */
+/**
+ * Adds a process start to a member's list of starts. Each start has an incarnation number, which counts up by
+ * one. If a number is skipped, the list lacks a start, at which the member's data may have been rolled back.
+ * The older starts are then dropped.
+ */
 export function appendStart(starts: readonly LoggedStart[], start: LoggedStart): readonly LoggedStart[] {
   const isNextIncarnation = starts.at(-1)?.incarnation === start.incarnation - 1;
   return [...(isNextIncarnation ? starts : []), start].slice(-RECORDED_STARTS_MAX);

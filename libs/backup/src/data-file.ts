@@ -6,18 +6,25 @@ import { BackupCorruptError, BackupFormatError, BackupKeyError } from "./errors"
 import { mapAhead } from "./map-ahead";
 
 /**
- * The format of a backup's data file. The file has a header, frames of rows, and an end frame. Numbers are big endian. Sizes in bytes are in parentheses.
+ * The format of a backup's data file. The file has a header, frames of rows, and an end frame. Numbers are
+ * big endian. Sizes in bytes are in parentheses.
  *
- * - Header: "QRTBACKUP" (9), format version (1), 1 if encrypted or else 0 (1), salt (32), length of the backup id (1), backup id.
- * - Frame: kind (1), uncompressed size (4), sealed size (4), sealed payload, chain hash (32). The kind is 1 for rows and 2 for the end frame.
+ * - Header: "QRTBACKUP" (9), format version (1), 1 if encrypted or else 0 (1), salt (32), length of the
+ *   backup id (1), backup id.
+ * - Frame: kind (1), uncompressed size (4), sealed size (4), sealed payload, chain hash (32). The kind is 1
+ *   for rows and 2 for the end frame.
  * - Payload of a frame of rows: chunks of rows, each after its length (4).
- * - Payload of the end frame: the number of earlier frames (8), and the total size of their chunks (8). Nothing follows this frame.
+ * - Payload of the end frame: the number of earlier frames (8), and the total size of their chunks (8).
+ *   Nothing follows this frame.
  *
  * "Sealed" means compressed with zstd, and then encrypted if there is a key.
  *
- * Encryption is AES-256-GCM with a key derived from the salt. The nonce is the frame's number. The hash of the header, the frame's number and its kind are authenticated too.
+ * Encryption is AES-256-GCM with a key derived from the salt. The nonce is the frame's number. The hash of
+ * the header, the frame's number and its kind are authenticated too.
  *
- * The chain hash is SHA-256 over the previous chain hash, the kind, the sizes and the sealed payload. The first frame uses the header's hash as the previous hash. So frames can't be changed, dropped, repeated, reordered, or taken from another backup.
+ * The chain hash is SHA-256 over the previous chain hash, the kind, the sizes and the sealed payload. The
+ * first frame uses the header's hash as the previous hash. So frames can't be changed, dropped, repeated,
+ * reordered, or taken from another backup.
  */
 const MAGIC = Buffer.from("QRTBACKUP", "latin1");
 const DATA_FORMAT_VERSION = 1;
@@ -43,7 +50,8 @@ const FRAMES_AHEAD = 2;
 const ZLIB_CHUNK_SIZE_MIN = 64;
 
 /** The maximum size of incompressible input after zstd compression, with a margin. */
-const compressedBytesMax = (uncompressedSize: number): number => uncompressedSize + (uncompressedSize >> 7) + 1024;
+const compressedBytesMax = (uncompressedSize: number): number =>
+  uncompressedSize + (uncompressedSize >> 7) + 1024;
 
 const compress = promisify(zstdCompress);
 const decompress = promisify(zstdDecompress);
@@ -244,7 +252,10 @@ class FrameCipher {
     this.#chainHash = this.#fileHeaderHash;
   }
 
-  /** Returns a frame as it is stored: its header, its payload (encrypted if there is a key) and its chain hash. */
+  /**
+   * Returns a frame as it is stored: its header, its payload (encrypted if there is a key) and its chain
+   * hash.
+   */
   seal({ kind, plainBytes, compressed }: CompressedFrame): Uint8Array {
     const storedPayload = this.key === undefined ? compressed : this.#encrypt(this.key, kind, compressed);
     const frameHeader = encodeFrameHeader(kind, plainBytes, storedPayload.length);
@@ -286,7 +297,11 @@ class FrameCipher {
   }
 
   #advanceHashChain(frameHeader: Uint8Array, storedPayload: Uint8Array): void {
-    this.#chainHash = createHash("sha256").update(this.#chainHash).update(frameHeader).update(storedPayload).digest();
+    this.#chainHash = createHash("sha256")
+      .update(this.#chainHash)
+      .update(frameHeader)
+      .update(storedPayload)
+      .digest();
     this.#frameNumber += 1n;
   }
 
@@ -296,8 +311,15 @@ class FrameCipher {
     return Buffer.concat([cipher.update(compressed), cipher.final(), cipher.getAuthTag()]);
   }
 
-  #decrypt(id: string, key: Uint8Array, kind: number, encryptedPayload: Uint8Array, frameNumber: bigint): Buffer {
-    if (encryptedPayload.length < AUTH_TAG_BYTES) throw new BackupCorruptError(id, "a frame of its data is invalid");
+  #decrypt(
+    id: string,
+    key: Uint8Array,
+    kind: number,
+    encryptedPayload: Uint8Array,
+    frameNumber: bigint,
+  ): Buffer {
+    if (encryptedPayload.length < AUTH_TAG_BYTES)
+      throw new BackupCorruptError(id, "a frame of its data is invalid");
     const decipher = createDecipheriv("aes-256-gcm", key, nonce(frameNumber), {
       authTagLength: AUTH_TAG_BYTES,
     });

@@ -43,7 +43,10 @@ export interface History<B extends BackupRecord> {
    */
   readonly id: string;
   readonly lineage: Lineage;
-  /** The period between two rollbacks that this history covers. `branch.since` is the time of the period's first backup, or `Infinity` if there is no backup yet. */
+  /**
+   * The period between two rollbacks that this history covers. `branch.since` is the time of the period's
+   * first backup, or `Infinity` if there is no backup yet.
+   */
   readonly branch: Branch;
   /**
    * The backups that this cluster made itself since its last rollback, oldest first. Inherited backups are
@@ -52,7 +55,10 @@ export interface History<B extends BackupRecord> {
   readonly ownBackups: readonly B[];
   /** The backups inherited from the source history, followed by this history's own backups. */
   readonly backups: readonly B[];
-  /** Where this history began, if it began with a rollback, a recovery or a restore. `history` is the earlier history, and `revision` is the last revision that both histories are known to share. */
+  /**
+   * Where this history began, if it began with a rollback, a recovery or a restore. `history` is the earlier
+   * history, and `revision` is the last revision that both histories are known to share.
+   */
   readonly source: { readonly history: History<B>; readonly revision: number } | undefined;
   /** The earlier histories that this history replaced or was meant to replace, directly or indirectly. */
   readonly predecessors: ReadonlySet<History<B>>;
@@ -79,7 +85,12 @@ type MutableHistory<B extends BackupRecord> = { -readonly [field in keyof Histor
 /** The branch of a cluster that has never been rolled back, and has no backup yet. */
 export const FIRST_BRANCH: Branch = { rollbacks: 0, since: Infinity, forks: [] };
 
-/** Groups backups into histories. A cluster has one history, plus one more for each rollback. The result is sorted so that the last history is the one to restore. A history comes after the histories that it replaced, even if those have newer backups, because the agent of an abandoned site may go on making backups. Other histories are sorted by the time of their last backup. */
+/**
+ * Groups backups into histories. A cluster has one history, plus one more for each rollback. The result is
+ * sorted so that the last history is the one to restore. A history comes after the histories that it
+ * replaced, even if those have newer backups, because the agent of an abandoned site may go on making
+ * backups. Other histories are sorted by the time of their last backup.
+ */
 export function groupIntoHistories<B extends BackupRecord>(
   backups: readonly B[],
   runningCluster?: RunningCluster,
@@ -150,9 +161,17 @@ function groupByBranch<B extends BackupRecord>(
   );
   const histories = [...backupsByHistoryId].map(([id, ownBackups]) => {
     const { clusterId, createdAt } = ownBackups[0]!;
-    const { mark: clusterNonce, branch } = historyKeyOf(ownBackups.find((backup) => backup.branch) ?? ownBackups[0]!);
+    const { mark: clusterNonce, branch } = historyKeyOf(
+      ownBackups.find((backup) => backup.branch) ?? ownBackups[0]!,
+    );
     const newestLineage = ownBackups.findLast(({ lineage }) => lineage !== undefined)?.lineage;
-    const lineage = { clusterId, ancestors: [], ...newestLineage, mark: clusterNonce, origin: findFirstOrigin(ownBackups) };
+    const lineage = {
+      clusterId,
+      ancestors: [],
+      ...newestLineage,
+      mark: clusterNonce,
+      origin: findFirstOrigin(ownBackups),
+    };
     const firstBackupTime = Math.min(
       ownBackups.findLast((backup) => backup.branch)?.branch?.since ?? Infinity,
       createdAt,
@@ -183,7 +202,12 @@ interface HistoryKey {
   readonly branch: Branch;
 }
 
-/** Returns a function that finds the history to which a backup belongs. An old backup stores that information in its `lineage` blob, which may be lost. The function then uses the history label in the manifest, or the other backups of the same chain. If those don't help either, it assumes that the cluster was never rolled back. */
+/**
+ * Returns a function that finds the history to which a backup belongs. An old backup stores that information
+ * in its `lineage` blob, which may be lost. The function then uses the history label in the manifest, or the
+ * other backups of the same chain. If those don't help either, it assumes that the cluster was never rolled
+ * back.
+ */
 function historyKeyResolver(
   sortedBackups: readonly BackupRecord[],
   runningCluster?: RunningCluster,
@@ -235,9 +259,12 @@ function newHistory<B extends BackupRecord>(
 }
 
 /**
- * Links a history to the history that it began from (its source), and adds the backups that it inherits from there.
+ * Links a history to the history that it began from (its source), and adds the backups that it inherits from
+ * there.
  *
- * @param visited The histories that were processed already. The set also ends the recursion if two histories name each other as their source. That happens if each of two clusters was once kept in place of the other.
+ * @param visited The histories that were processed already. The set also ends the recursion if two histories
+ *   name each other as their source. That happens if each of two clusters was once kept in place of the
+ *   other.
  */
 function inheritFromSource<B extends BackupRecord>(
   history: MutableHistory<B>,

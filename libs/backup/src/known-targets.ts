@@ -13,7 +13,10 @@ export const KNOWN_TARGET_SCHEMA = z.object({
   target: BOUNDED_STRING,
   /** The name of the backup agent that has seen the target. Missing if a command-line tool saw it. */
   agent: BOUNDED_STRING.optional(),
-  /** The host name of the process that has seen the target. Missing if the member knows the target only from an agent's status report. */
+  /**
+   * The host name of the process that has seen the target. Missing if the member knows the target only from
+   * an agent's status report.
+   */
   host: BOUNDED_STRING.optional(),
   /**
    * The ids of the target's oldest and newest full backup. Empty if the target is known to have had backups,
@@ -40,7 +43,12 @@ export function isRemoteTarget(address: string): boolean {
   return address.startsWith("s3://");
 }
 
-/** Whether two processes access the same backup target. If so, the current process must find the backups that the recorded process saw. A local path is the same target only on the same machine. The machine is identified by the agent's name if both agents were given one, because a host name changes with each new container. */
+/**
+ * Whether two processes access the same backup target. If so, the current process must find the backups that
+ * the recorded process saw. A local path is the same target only on the same machine. The machine is
+ * identified by the agent's name if both agents were given one, because a host name changes with each new
+ * container.
+ */
 export function isSameTarget(recordedAccess: TargetAccess, currentAccess: TargetAccess): boolean {
   if (recordedAccess.target !== currentAccess.target) return false;
   if (isRemoteTarget(currentAccess.target)) return true;

@@ -4,7 +4,10 @@ import type { Lineage } from "@quorate/lineage";
 import * as z from "zod";
 import { MEMBER_START_SCHEMA, type MemberStart } from "./continuity";
 
-/** The last state that a rolled-back cluster is known to share with its earlier branch. A branch is the life of a cluster between two rollbacks. */
+/**
+ * The last state that a rolled-back cluster is known to share with its earlier branch. A branch is the life
+ * of a cluster between two rollbacks.
+ */
 export interface ForkPoint {
   /** Identifies the earlier branch, by its number of rollbacks. */
   readonly rollbacks: number;
@@ -21,7 +24,11 @@ export interface Branch {
    * backup is removed.
    */
   readonly since: number;
-  /** The fork points: the last state that each branch shares with the branch before it. The first point is for this branch, and the others are for the earlier branches. Empty if no backup is proven to be shared with an earlier branch. */
+  /**
+   * The fork points: the last state that each branch shares with the branch before it. The first point is for
+   * this branch, and the others are for the earlier branches. Empty if no backup is proven to be shared with
+   * an earlier branch.
+   */
   readonly forks: readonly ForkPoint[];
 }
 
@@ -37,7 +44,10 @@ export interface BackupLineage {
    * continue this backup.
    */
   readonly endDigest?: string | undefined;
-  /** The number of keys at the end of the backup. It is shown to an operator who must choose a history. The manifest's field `keys` can't serve for that, because only a full backup sets it. */
+  /**
+   * The number of keys at the end of the backup. It is shown to an operator who must choose a history. The
+   * manifest's field `keys` can't serve for that, because only a full backup sets it.
+   */
   readonly keyCount?: number | undefined;
   /**
    * True if no quorum has confirmed the state in this backup. The cluster may then have had later revisions

@@ -99,10 +99,16 @@ export interface Manifest extends BackupHead, BackupEnd {
   readonly path?: string | undefined;
 }
 
-/** Decides whether all timestamps of a manifest are decoded. `count` is their total number. The `manifest` argument holds only a sample of them (see {@link coarseTimestamps}). */
+/**
+ * Decides whether all timestamps of a manifest are decoded. `count` is their total number. The `manifest`
+ * argument holds only a sample of them (see {@link coarseTimestamps}).
+ */
 export type WantsTimestamps = (manifest: Manifest, count: number) => boolean;
 
-/** A manifest without its timestamps and its member list. An agent keeps such a record of every backup in memory. The timestamps are left out because there are many of them. */
+/**
+ * A manifest without its timestamps and its member list. An agent keeps such a record of every backup in
+ * memory. The timestamps are left out because there are many of them.
+ */
 export type BackupRecord = Omit<Manifest, "marks" | "members">;
 
 export const CLUSTER_NAME_PATTERN = /^[A-Za-z0-9_-]{1,64}$/;

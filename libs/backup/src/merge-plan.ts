@@ -1,7 +1,10 @@
 import type { BackupRecord } from "./manifest";
 import { incrementalsOf, groupByStream, type InStream } from "./stream";
 
-/** The segments of a continuous backup are merged in two levels. A merged backup of the first level has 60 segments, about a minute of writes. A merged backup of the second level has 3600 segments, about an hour. */
+/**
+ * The segments of a continuous backup are merged in two levels. A merged backup of the first level has 60
+ * segments, about a minute of writes. A merged backup of the second level has 3600 segments, about an hour.
+ */
 const SEGMENTS_PER_LEVEL = [60, 3600];
 /**
  * A backup with this many bytes of rows is not merged any further. The size is limited because a restore must

@@ -1,4 +1,8 @@
-/** Finds the backups whose timestamps a restore needs. A month of continuous backup has 2.6 million timestamps, but only those around the restore point matter. For all other backups, a small sample of timestamps (see `coarseTimestamps`) leads to the same restore plan. */
+/**
+ * Finds the backups whose timestamps a restore needs. A month of continuous backup has 2.6 million
+ * timestamps, but only those around the restore point matter. For all other backups, a small sample of
+ * timestamps (see `coarseTimestamps`) leads to the same restore plan.
+ */
 import { maxOf } from "@quorate/base";
 import { chainLinksById, SEGMENT_MATCH_TOLERANCE_MS } from "./chain";
 import { parseBackupId, type Manifest } from "./manifest";
@@ -12,9 +16,11 @@ import type { RestorePlan, RestoreRequest } from "./restore-plan";
 const TARGET_TIME_TOLERANCE_MS = SEGMENT_MATCH_TOLERANCE_MS + 1000;
 
 /**
- * Returns a predicate that selects the manifests whose timestamps must all be loaded. The predicate also works on manifests of which only a few timestamps are loaded.
+ * Returns a predicate that selects the manifests whose timestamps must all be loaded. The predicate also
+ * works on manifests of which only a few timestamps are loaded.
  *
- * @param plans The restore plans that were computed from the timestamps loaded so far, whether chosen or only offered. Call this function again after each new plan.
+ * @param plans The restore plans that were computed from the timestamps loaded so far, whether chosen or only
+ *   offered. Call this function again after each new plan.
  */
 export function needsTimestamps(
   { target, revisionAtTime }: RestoreRequest,
@@ -26,7 +32,8 @@ export function needsTimestamps(
   const neededRevisions = [
     ...[revision, revisionAtTime],
     ...plans.flatMap(({ point }) => [point.revision, point.next?.revision]),
-    // The target time may lie just after a recovery, restore or rollback. The restore then stops at the last revision that the new history shares with the earlier history. So those revisions are needed too.
+    // The target time may lie just after a recovery, restore or rollback. The restore then stops at the last
+    // revision that the new history shares with the earlier history. So those revisions are needed too.
     ...(time === undefined ? [] : contents.histories.map(({ source }) => source?.revision)),
   ].filter((candidate) => candidate !== undefined);
   const partlyRestorableBackupIds = partlyRestorableIds(contents);

@@ -42,7 +42,8 @@ export async function planFromTarget(
   for (;;) {
     const idsWithSampledTimestamps = new Set<string>();
     const listing = await repository.list(({ id }, timestampCount) => {
-      if (timestampCount > COARSE_TIMESTAMPS_MAX && !idsNeedingTimestamps.has(id)) idsWithSampledTimestamps.add(id);
+      if (timestampCount > COARSE_TIMESTAMPS_MAX && !idsNeedingTimestamps.has(id))
+        idsWithSampledTimestamps.add(id);
       return !idsWithSampledTimestamps.has(id);
     });
     const unfinishedIds = listing.unfinished.filter((id) => unfinishedIdsBeforePause?.includes(id) ?? true);
@@ -105,7 +106,10 @@ export async function readWithFallback<T>(
   }
 }
 
-/** The outcome of loading the missing timestamps: "none" were missing, they were "added", or loading them "failed". */
+/**
+ * The outcome of loading the missing timestamps: "none" were missing, they were "added", or loading them
+ * "failed".
+ */
 type TimestampLoadResult = "none" | "added" | "failed";
 
 /**

@@ -54,7 +54,11 @@ export function rememberedBackupsAt(
   ];
 }
 
-/** Converts a member's record of its last backup into up to two remembered backups. One has the recorded history id. The other has no history id, so it applies to whichever history a command reads. That second form is needed because the target may lack the recorded history altogether. */
+/**
+ * Converts a member's record of its last backup into up to two remembered backups. One has the recorded
+ * history id. The other has no history id, so it applies to whichever history a command reads. That second
+ * form is needed because the target may lack the recorded history altogether.
+ */
 export function toRememberedBackups({
   agent,
   cluster,

@@ -8,7 +8,12 @@ import { lastBackupTime, type History } from "./histories";
 import type { BackupRecord } from "./manifest";
 import { planRetention, type RetentionPolicy } from "./retention";
 
-/** The time after which the original of a copied cluster is assumed to be gone. A cluster that was restored or started from an old disk is such a copy, and its original may still be running. A running original makes a backup within minutes of seeing the copy's backups. The rest of this time allows for an outage of the original's agent. */
+/**
+ * The time after which the original of a copied cluster is assumed to be gone. A cluster that was restored or
+ * started from an old disk is such a copy, and its original may still be running. A running original makes a
+ * backup within minutes of seeing the copy's backups. The rest of this time allows for an outage of the
+ * original's agent.
+ */
 const SOURCE_GONE_AFTER_MS = 24 * 60 * 60 * 1000;
 
 /** The backups that a listing has found in a backup target. */
@@ -93,7 +98,9 @@ function protectionPredicate<B extends BackupRecord>(
     if (!isSourceGone || ownHistory.ownBackups.length === 0)
       for (const backup of descendant.source.history.backups) protectedBackups.add(backup);
     if (isSameCluster(descendant.lineage, sourceLineage)) continue;
-    // Protect the backups that the earlier cluster made after it was replaced. That cluster may still be running without any writes. It would then back up the same state again each time that backup is removed.
+    // Protect the backups that the earlier cluster made after it was replaced. That cluster may still be
+    // running without any writes. It would then back up the same state again each time that backup is
+    // removed.
     for (const backup of sourceBackups)
       if (backup.createdAt > descendant.branch.since) protectedBackups.add(backup);
     if (supersedes(descendant.lineage, sourceLineage)) continue;

@@ -31,7 +31,10 @@ export interface RememberedBackup {
   readonly revision: number;
   /** The id of the backup history that the backup belongs to, if known. */
   readonly history?: string | undefined;
-  /** When the backup was made. Only a running agent reports this time, and a member's record lacks it. So if the time is set, the information is current, and this backup is certainly the last complete one. */
+  /**
+   * When the backup was made. Only a running agent reports this time, and a member's record lacks it. So if
+   * the time is set, the information is current, and this backup is certainly the last complete one.
+   */
   readonly createdAt?: number | undefined;
 }
 
@@ -71,7 +74,9 @@ export function findEvidenceOfLaterState(
   const listedBackups = histories.flatMap(({ ownBackups }) => ownBackups);
   const listedIds = new Set(listedBackups.map(({ id }) => id));
   const highestListedRevision = maxOf(listedBackups.map(({ revision }) => revision));
-  // A backup without a readable manifest may belong to any history. Whether it is later than the restore point is judged from its id, which has a time and a revision. The time alone is not enough, because a clock may have been set back.
+  // A backup without a readable manifest may belong to any history. Whether it is later than the restore
+  // point is judged from its id, which has a time and a revision. The time alone is not enough, because a
+  // clock may have been set back.
   const pointTimeFlooredToSecond = Math.floor(point.createdAt / 1000) * 1000;
   const mayBeLater = (id: string): boolean => {
     const { time, revision } = parseBackupId(id)!;
@@ -188,7 +193,8 @@ export function findMissingBackup(
     const backups = histories
       .filter(({ id }) => id === (history ?? id))
       .flatMap((candidate) => candidate.ownBackups);
-    // A backup that can't be read may be the remembered backup. But an unreadable backup that is older than the history's last listed backup must belong to another history, so it doesn't count.
+    // A backup that can't be read may be the remembered backup. But an unreadable backup that is older than
+    // the history's last listed backup must belong to another history, so it doesn't count.
     const earliestMatchingTime = Math.max(
       createdAt,
       history === undefined ? 0 : (backups.at(-1)?.createdAt ?? 0),
@@ -206,7 +212,8 @@ export function findMissingBackup(
   if (missingBackup === undefined) return undefined;
   const { agent, revision } = missingBackup;
   const why = `The agent ${agent} has backed up revision ${revision}, but this target lacks that backup. Look on the machine of that agent, or mount the share`;
-  // If the record comes from a member (it has no `createdAt`), the agent may have made more backups since it last reported to that member. The highest revision is then unknown.
+  // If the record comes from a member (it has no `createdAt`), the agent may have made more backups since it
+  // last reported to that member. The highest revision is then unknown.
   return { why, highestRevision: missingBackup.createdAt === undefined ? Infinity : revision };
 }
 
@@ -230,7 +237,10 @@ export function explainTimeAmbiguity(
   const { revision, next: nextKnownRevision, isLeaderless } = point;
   if (nextKnownRevision === undefined)
     return `No backup covers ${targetTime}: the backups know nothing after ${formatTime(point.time)}`;
-  if (nextKnownRevision.revision === revision || (time - point.time <= TIME_PRECISION_MS && isLeaderless !== true))
+  if (
+    nextKnownRevision.revision === revision ||
+    (time - point.time <= TIME_PRECISION_MS && isLeaderless !== true)
+  )
     return undefined;
   return `The backups have a gap at ${targetTime}: the revision rose from ${revision} to ${nextKnownRevision.revision} between ${formatTime(point.time)} and ${formatTime(nextKnownRevision.time)}`;
 }

@@ -116,8 +116,10 @@ export function planRestore(
     )
     .toSorted((a, b) => Number(a === selectedHistory) - Number(b === selectedHistory))
     .reverse();
-  if (isBackupNamed) return avoidUnusableBackups(contents, planNamedBackup(candidateHistories, target.backup));
-  if (target === "newest") return planNewest(contents, candidateHistories, isHistoryExplicit, rememberedBackups);
+  if (isBackupNamed)
+    return avoidUnusableBackups(contents, planNamedBackup(candidateHistories, target.backup));
+  if (target === "newest")
+    return planNewest(contents, candidateHistories, isHistoryExplicit, rememberedBackups);
   try {
     return planPointInTimeRestore(contents, candidateHistories, isHistoryExplicit, target);
   } catch (error) {
@@ -256,11 +258,13 @@ function findNearestRestorablePlans(
   const restorePoints = restorableEnds(usableBackups);
   const isAfterTarget = (end: (typeof restorePoints)[number]): boolean =>
     "time" in target ? end.time > target.time : end.revision > target.revision;
-  return [restorePoints.findLast((end) => !isAfterTarget(end)), restorePoints.find(isAfterTarget)].flatMap((end) => {
-    if (end === undefined) return [];
-    const point = { ...chainToEnd(usableBackups, end, end.revision), time: end.time, next: undefined };
-    return { point, history: historyOfPoint(contents.histories, point) };
-  });
+  return [restorePoints.findLast((end) => !isAfterTarget(end)), restorePoints.find(isAfterTarget)].flatMap(
+    (end) => {
+      if (end === undefined) return [];
+      const point = { ...chainToEnd(usableBackups, end, end.revision), time: end.time, next: undefined };
+      return { point, history: historyOfPoint(contents.histories, point) };
+    },
+  );
 }
 
 /** @throws {HistoryChoiceError} No history has this id. */
@@ -379,7 +383,11 @@ function startTimeOf({ branch, ownBackups, lineage }: History<Manifest>): number
   return Math.min(branch.since, ownBackups[0]?.marks[0]?.time ?? Infinity, recoveryTime ?? Infinity);
 }
 
-/** Finds the restore point for a time. If the time lies before this history's first timestamp, the point comes from the earlier history that this one began from. The point is then capped at the last revision that both histories share, because the earlier cluster's later writes never reached this cluster. */
+/**
+ * Finds the restore point for a time. If the time lies before this history's first timestamp, the point comes
+ * from the earlier history that this one began from. The point is then capped at the last revision that both
+ * histories share, because the earlier cluster's later writes never reached this cluster.
+ */
 function findRestorePointForTime(
   { ownBackups, source }: History<Manifest>,
   target: Extract<RestoreTarget, { time: number }>,

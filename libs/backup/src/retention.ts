@@ -11,7 +11,10 @@ export interface RetentionPolicy {
    * The number of newest backups to keep, however old they are. A merged backup counts as all its segments.
    */
   readonly last: number;
-  /** The number of hours for which one backup per hour is kept. For a continuous backup, all segments of these hours are kept. */
+  /**
+   * The number of hours for which one backup per hour is kept. For a continuous backup, all segments of these
+   * hours are kept.
+   */
   readonly hourly: number;
   readonly daily: number;
   /** Weeks begin on Monday. */
@@ -31,7 +34,10 @@ export type RetentionReason = keyof RetentionPolicy | "newest" | "needed" | "fut
 
 export interface RetentionPlan<B extends BackupRecord> {
   readonly keep: readonly { readonly backup: B; readonly because: readonly RetentionReason[] }[];
-  /** The backups to remove, oldest first. Remove them in the opposite order, so that no backup ever loses its parent. */
+  /**
+   * The backups to remove, oldest first. Remove them in the opposite order, so that no backup ever loses its
+   * parent.
+   */
   readonly drop: readonly B[];
 }
 
@@ -89,7 +95,8 @@ export function planRetention<B extends BackupRecord>(
     segmentCount += backup.stream?.pieces ?? 1;
   }
   const continuousRetentionStart = (pastBackups[0]?.createdAt ?? -Infinity) - policy.hourly * HOUR_MS;
-  for (const backup of continuousBackupsNeededSince(backups, continuousRetentionStart)) keep(backup, "continuous");
+  for (const backup of continuousBackupsNeededSince(backups, continuousRetentionStart))
+    keep(backup, "continuous");
   const fullBackups = pastBackups.filter(({ kind }) => kind === "full");
   for (const [period, toPeriodKey] of Object.entries(PERIOD_KEY_FUNCTIONS) as [
     keyof typeof PERIOD_KEY_FUNCTIONS,
@@ -100,7 +107,9 @@ export function planRetention<B extends BackupRecord>(
       const periodKey = toPeriodKey(backup.createdAt);
       if (keptPeriodKeys.has(periodKey) || keptPeriodKeys.size >= policy[period]) continue;
       keptPeriodKeys.add(periodKey);
-      // A continuous backup has many parts in a period. Keep the period's full backup, if it has one, instead of its last segment. Keeping that segment would also keep all segments since the full backup. They may be as large in total as a full backup, and would slow down each listing.
+      // A continuous backup has many parts in a period. Keep the period's full backup, if it has one, instead
+      // of its last segment. Keeping that segment would also keep all segments since the full backup. They
+      // may be as large in total as a full backup, and would slow down each listing.
       const fullBackupOfPeriod =
         backup.stream &&
         fullBackups.find((candidate) => candidate.stream && toPeriodKey(candidate.createdAt) === periodKey);
@@ -122,8 +131,8 @@ export function planRetention<B extends BackupRecord>(
 }
 
 /**
- * Returns the parts of continuous backups that a restore to any time since `sinceTime` needs. Backups after a gap
- * in the chain are included too: a listing may have missed a backup, and the newest segments may still be
+ * Returns the parts of continuous backups that a restore to any time since `sinceTime` needs. Backups after a
+ * gap in the chain are included too: a listing may have missed a backup, and the newest segments may still be
  * waiting for their full backup.
  */
 function continuousBackupsNeededSince<B extends BackupRecord>(backups: readonly B[], sinceTime: number): B[] {

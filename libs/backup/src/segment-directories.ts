@@ -48,22 +48,38 @@ interface OwnDirectory {
 }
 
 const SEGMENTS_PER_DIRECTORY = 3600;
-/** After a failed write, the writer switches to a new directory if the current directory has at least this many segments. The reason is that the data of the failed write may stay for a day. Until then, each listing of that directory must scan all later segments, including the removed ones. */
+/**
+ * After a failed write, the writer switches to a new directory if the current directory has at least this
+ * many segments. The reason is that the data of the failed write may stay for a day. Until then, each listing
+ * of that directory must scan all later segments, including the removed ones.
+ */
 const ABANDON_SEGMENTS_MIN = 60;
 /**
  * The names of the marker blobs that flag a segment directory as open. There are two, so that the loss of one
  * marker hides no backup.
  */
 const OPEN_MARKERS = ["1", "2"];
-/** When an empty segment directory is closed, so that it is no longer listed. It must have been unchanged for `ms` milliseconds, and `rounds` calls of `updateMarkers` must have found it idle. Agents make that call at most once a minute. So by then the directory's writer has seen that it is empty, and has stopped using it. Time alone is not enough, because clocks jump. */
+/**
+ * When an empty segment directory is closed, so that it is no longer listed. It must have been unchanged for
+ * `ms` milliseconds, and `rounds` calls of `updateMarkers` must have found it idle. Agents make that call at
+ * most once a minute. So by then the directory's writer has seen that it is empty, and has stopped using it.
+ * Time alone is not enough, because clocks jump.
+ */
 const CLOSE_EMPTY_DIRECTORY_AFTER = { ms: 60 * 60 * 1000, rounds: 4 };
 
 export class SegmentDirectories {
-  /** The directories into which this process currently writes: one for single segments, and one for merged backups. */
+  /**
+   * The directories into which this process currently writes: one for single segments, and one for merged
+   * backups.
+   */
   readonly #writeDirectories = new Map<DirectoryKind, OwnDirectory>();
   /** The directories in which a backup is being written. */
   readonly #directoriesBeingWritten = new Set<string>();
-  /** The segment directories from the last listing, by name. `remaining` has the paths of the directory's backups that this process hasn't removed since. `floor` is the sequence number at which listings of the directory start. */
+  /**
+   * The segment directories from the last listing, by name. `remaining` has the paths of the directory's
+   * backups that this process hasn't removed since. `floor` is the sequence number at which listings of the
+   * directory start.
+   */
   #listedDirectories = new Map<
     string,
     { readonly directory: ListedDirectory; readonly remaining: Set<string>; floor: number }
@@ -92,7 +108,8 @@ export class SegmentDirectories {
         { directory, remaining: new Set(directory.backups.map(({ path }) => path)), floor: directory.floor },
       ]),
     );
-    // Another agent may have closed one of this process's directories (deleted its marker blobs) because the directory never got a segment. The next write must then open it again.
+    // Another agent may have closed one of this process's directories (deleted its marker blobs) because the
+    // directory never got a segment. The next write must then open it again.
     for (const ownDirectory of this.#writeDirectories.values())
       ownDirectory.isOpen &&= this.#listedDirectories.has(ownDirectory.name);
     for (const { name } of directoriesWithSegments)

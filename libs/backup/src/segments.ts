@@ -50,7 +50,8 @@ export async function mergeBackups(
   const lastManifest = manifests.at(-1)!;
   const timestamps = mergeTimestamps(manifests);
   const segmentCount = timestamps.filter(({ index }) => index !== undefined).length;
-  const sum = (field: "rows" | "rowBytes"): number => backupsToMerge.reduce((total, part) => total + part[field], 0);
+  const sum = (field: "rows" | "rowBytes"): number =>
+    backupsToMerge.reduce((total, part) => total + part[field], 0);
   const mergedManifest = {
     ...lastManifest,
     id: backupId("incremental", lastManifest.createdAt, lastManifest.revision, randomSuffix),
@@ -79,7 +80,8 @@ function mergeTimestamps(manifests: readonly Manifest[]): RevisionTimestamp[] {
       manifest.stream?.pieces === 1 ? [...manifest.marks, endOf(manifest)] : manifest.marks;
     return ownTimestamps.filter(({ index = Infinity }) => index > previousAppliedIndex);
   });
-  // The timestamps exceed the limit only if the backup target was unreachable for days. Every other timestamp is then dropped, except for those that mark the end of a segment.
+  // The timestamps exceed the limit only if the backup target was unreachable for days. Every other timestamp
+  // is then dropped, except for those that mark the end of a segment.
   while (timestamps.length > TIMESTAMPS_MAX)
     timestamps = timestamps.filter(({ index }, position) => index !== undefined || position % 2 === 1);
   return timestamps;

@@ -31,7 +31,11 @@ export interface BackupLink<B extends BackupRecord> {
   readonly previous: BackupLink<B> | undefined;
   /** The number of backups that a restore needs. */
   readonly length: number;
-  /** For a part of a continuous backup: the oldest full backup from which a restore can reach this backup. The chain (`previous`) may begin at a newer full backup, which was taken while this backup's segments were being written. A restore to one of the earlier segments needs the older full backup. */
+  /**
+   * For a part of a continuous backup: the oldest full backup from which a restore can reach this backup. The
+   * chain (`previous`) may begin at a newer full backup, which was taken while this backup's segments were
+   * being written. A restore to one of the earlier segments needs the older full backup.
+   */
   readonly oldestBase?: B;
 }
 

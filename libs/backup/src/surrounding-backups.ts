@@ -31,7 +31,9 @@ export function findSurroundingBackups(
   // have been compacted away in the history's own backups.
   const backups = [...new Set([...history.backups, ...point.chain])];
   const restorableStates = restorableEnds(backups);
-  const stateContainingPoint = restorableStates.findLast((end) => end.index === index && end.revision >= revision)!;
+  const stateContainingPoint = restorableStates.findLast(
+    (end) => end.index === index && end.revision >= revision,
+  )!;
   const isPointAtBackupEnd =
     stateContainingPoint.revision === revision && stateContainingPoint.time <= (time ?? Infinity);
   // Several backups may end at the same revision and still have different users, because auth changes don't
@@ -55,7 +57,8 @@ export function findSurroundingBackups(
   const lastIndexByTime = time === undefined ? 0 : lastIndexWithRevisionByTime(backups, { revision, time });
   const laterState = isPointAtBackupEnd
     ? restorableStates.find((end) => end.index > index)
-    : (restorableStates.findLast((end) => index < end.index && end.index <= lastIndexByTime) ?? stateContainingPoint);
+    : (restorableStates.findLast((end) => index < end.index && end.index <= lastIndexByTime) ??
+      stateContainingPoint);
   if (laterState === undefined) return undefined;
   // A continuous backup stores each change at once, and records no timestamp while a change is still waiting
   // to be stored. So a later timestamp with the same revision proves that nothing had changed by then.
@@ -71,7 +74,11 @@ export function findSurroundingBackups(
   };
 }
 
-/** Finds the last backup or segment that recorded this revision at or before this time, and returns its last log index. Normally that is the first backup with the revision. But after a clock was set back, the time may also match a later backup, which may have other users. */
+/**
+ * Finds the last backup or segment that recorded this revision at or before this time, and returns its last
+ * log index. Normally that is the first backup with the revision. But after a clock was set back, the time
+ * may also match a later backup, which may have other users.
+ */
 function lastIndexWithRevisionByTime(
   backups: readonly Manifest[],
   { revision, time }: RevisionTimestamp,

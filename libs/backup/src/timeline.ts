@@ -1,6 +1,9 @@
 import type { Manifest, RevisionTimestamp } from "./manifest";
 
-/** A revision, and a time at which it was the newest. `isLeaderless` means that the revision was read without confirmation by a quorum. It then existed at that time, but may not have been the newest. */
+/**
+ * A revision, and a time at which it was the newest. `isLeaderless` means that the revision was read without
+ * confirmation by a quorum. It then existed at that time, but may not have been the newest.
+ */
 type TimelinePoint = RevisionTimestamp & Pick<Manifest, "isLeaderless">;
 
 /** Maps between times and revisions of a cluster, using the timestamps in its backups. */

@@ -1,13 +1,22 @@
-// Splits credentials off addresses, and redacts them for messages. An address may contain a password, and an address in an error message is often mistyped. No URL parser is used here, because a generated password may contain `/`, `@` or `?`. A parser would end the credentials at that character, and expose the rest of the password.
+// Splits credentials off addresses, and redacts them for messages. An address may contain a password, and an
+// address in an error message is often mistyped. No URL parser is used here, because a generated password may
+// contain `/`, `@` or `?`. A parser would end the credentials at that character, and expose the rest of the
+// password.
 
 /** Matches the scheme of a URL, with the `NAME=` that precedes it in a list of members. */
 const SCHEME = /^\s*(?:[\w.-]+=)?\w[\w+.-]*:\/\//;
 const COMMA_BEFORE_SCHEME = /,(?=\s*(?:[\w.-]+=)?\w[\w+.-]*:\/\/)/;
-/** Matches a colon that is not followed by a port number, and the text after it. That text may be a password, in an address from which the `@` was left out by mistake. The colons of an IPv6 address don't match. */
+/**
+ * Matches a colon that is not followed by a port number, and the text after it. That text may be a password,
+ * in an address from which the `@` was left out by mistake. The colons of an IPv6 address don't match.
+ */
 const COLON_WITHOUT_PORT = /(?<=^|,)(?![\da-f]*:[\da-f]*:[\da-f:]*(?:,|$))([^:/[,]+:)(?!\d*(?:[/,\s]|$)).*/is;
 /** Matches `host:port`, which is an address although it has no scheme. */
 const HOST_AND_PORT = /^[a-z]\S*:\d+(?:[/,?]|$)/i;
-/** Matches a path in a file system or an S3 bucket, where `@` doesn't indicate credentials. A value with `:/` doesn't match, because it is probably a URL with a missing slash. */
+/**
+ * Matches a path in a file system or an S3 bucket, where `@` doesn't indicate credentials. A value with `:/`
+ * doesn't match, because it is probably a URL with a missing slash.
+ */
 const FILE_OR_S3_PATH = /^(?:[/.]|\w+:\/\/\/|s3:\/\/[^/:@]+\/(?!.*\?))(?!.*:\/)/s;
 /**
  * Matches what may be `USER:PASSWORD@HOST` inside a sentence: a word or a quoted value with a colon and a

@@ -57,7 +57,10 @@ export function decodeUtf8(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("utf8");
 }
 
-/** Byte arrays up to this length are converted to a string byte by byte, which is faster than creating a `Buffer` for them. */
+/**
+ * Byte arrays up to this length are converted to a string byte by byte, which is faster than creating a
+ * `Buffer` for them.
+ */
 const BYTEWISE_CONVERSION_LENGTH_MAX = 40;
 
 /**
@@ -65,7 +68,8 @@ const BYTEWISE_CONVERSION_LENGTH_MAX = 40;
  * under `<`, can be keys of a `Map`, and need a quarter of the memory of a small `Uint8Array`.
  */
 export function binaryString(bytes: Uint8Array): string {
-  if (bytes.length <= BYTEWISE_CONVERSION_LENGTH_MAX) return String.fromCharCode.apply(null, bytes as unknown as number[]);
+  if (bytes.length <= BYTEWISE_CONVERSION_LENGTH_MAX)
+    return String.fromCharCode.apply(null, bytes as unknown as number[]);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
 }
 
@@ -88,7 +92,12 @@ const SMALL_CHUNK_BYTES = 1024;
  */
 const GROWABLE_CHUNKS = new WeakSet<Uint8Array>();
 
-/** Reduces the memory that the last of `chunks` holds while the rest of a message arrives. A small chunk is merged with the chunk before it, or copied out of its much larger buffer. This is needed because the sender controls the chunk sizes. A chunk may be a single byte, and still keep a whole read buffer of the socket alive. */
+/**
+ * Reduces the memory that the last of `chunks` holds while the rest of a message arrives. A small chunk is
+ * merged with the chunk before it, or copied out of its much larger buffer. This is needed because the sender
+ * controls the chunk sizes. A chunk may be a single byte, and still keep a whole read buffer of the socket
+ * alive.
+ */
 export function compactLastChunk(chunks: Uint8Array[]): void {
   const previousChunk = chunks.at(-2);
   const lastChunk = chunks.at(-1);

@@ -7,7 +7,11 @@ export function crc32(bytes: Uint8Array, seed = 0): number {
   return slicedCrc(crc32Tables, bytes, seed);
 }
 
-/** Arrays up to this length get their CRC in JavaScript. V8 keeps such small typed arrays inside its heap, and Node's native `crc32` would move them out of the heap. That move can start a garbage collection in the middle of a V8 fast API call, after which V8 may abort the process. */
+/**
+ * Arrays up to this length get their CRC in JavaScript. V8 keeps such small typed arrays inside its heap, and
+ * Node's native `crc32` would move them out of the heap. That move can start a garbage collection in the
+ * middle of a V8 fast API call, after which V8 may abort the process.
+ */
 const HEAP_ARRAY_BYTES_MAX = 64;
 const IEEE_POLYNOMIAL = 0xedb88320;
 let crc32Tables: Int32Array | undefined;
@@ -42,13 +46,20 @@ export function joinCrc32c(firstCrc: number, secondCrc: number, secondChunkLengt
   return (crc ^ secondCrc) >>> 0;
 }
 
-/** The polynomials by which a CRC is multiplied to account for 1, 2, 4, 8… appended bytes. They are computed on demand. In each number, the highest bit stands for x^0. */
+/**
+ * The polynomials by which a CRC is multiplied to account for 1, 2, 4, 8… appended bytes. They are computed
+ * on demand. In each number, the highest bit stands for x^0.
+ */
 const crcShiftFactors = [1 << (31 - 8)];
 
 /** Multiplies two polynomials modulo the polynomial of CRC-32C. */
 function multiplyPolynomials(left: number, right: number): number {
   let product = 0;
-  for (let remainingBitsOfLeft = left | 0, shiftedRight = right | 0; remainingBitsOfLeft !== 0; remainingBitsOfLeft <<= 1) {
+  for (
+    let remainingBitsOfLeft = left | 0, shiftedRight = right | 0;
+    remainingBitsOfLeft !== 0;
+    remainingBitsOfLeft <<= 1
+  ) {
     product ^= shiftedRight & (remainingBitsOfLeft >> 31);
     shiftedRight = (shiftedRight >>> 1) ^ (CASTAGNOLI_POLYNOMIAL & -(shiftedRight & 1));
   }

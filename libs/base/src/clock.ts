@@ -1,7 +1,10 @@
 /** A monotonic timestamp from a `Clock`, in milliseconds. It is never wall-clock time. */
 export type Instant = number;
 
-/** Monotonic time and timers. All code that waits is given a clock as a dependency. The deterministic state machines, such as the Raft core, use no clock. */
+/**
+ * Monotonic time and timers. All code that waits is given a clock as a dependency. The deterministic state
+ * machines, such as the Raft core, use no clock.
+ */
 export interface Clock {
   /** Milliseconds since an arbitrary start. Never goes back, and isn't wall-clock time. */
   now(): number;

@@ -38,6 +38,7 @@ export class Deque<T> {
   }
 
   *[Symbol.iterator](): Iterator<T> {
-    for (let index = this.#firstItemIndex; index < this.#items.length; index += 1) yield this.#items[index] as T;
+    for (let index = this.#firstItemIndex; index < this.#items.length; index += 1)
+      yield this.#items[index] as T;
   }
 }

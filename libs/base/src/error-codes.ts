@@ -25,7 +25,10 @@ const ERROR_CODES_BY_MESSAGE: Readonly<Record<string, string>> = {
   "Disk quota exceeded": "EDQUOT",
   "Input/output error": "EIO",
 };
-/** The names of generic errors, such as Node's "fetch failed". The message of such an error says little, so its cause is appended. Quorate's own error classes already include the cause in their message. */
+/**
+ * The names of generic errors, such as Node's "fetch failed". The message of such an error says little, so
+ * its cause is appended. Quorate's own error classes already include the cause in their message.
+ */
 const GENERIC_ERROR_NAMES: readonly unknown[] = ["Error", "TypeError"];
 /**
  * The maximum depth to which nested errors are followed. The limit is needed because a chain of causes may be
@@ -70,7 +73,9 @@ function describeError(error: unknown, depth: number): string {
   if ("suppressed" in error) return joinMessages(nestedMessages, "; cleaning up failed, too: ");
   const ownMessage = error.message.replace(UNKNOWN_RM_ERROR_PATTERN, "Cannot remove: ");
   const shouldAppendCause = GENERIC_ERROR_NAMES.includes(error.name) && error.cause !== undefined;
-  const nestedText = shouldAppendCause ? describeError(error.cause, depth + 1) : joinMessages(nestedMessages, "; ");
+  const nestedText = shouldAppendCause
+    ? describeError(error.cause, depth + 1)
+    : joinMessages(nestedMessages, "; ");
   return joinMessages([ownMessage, nestedText], ": ") || String(error.code ?? error.name);
 }
 

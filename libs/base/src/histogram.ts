@@ -22,7 +22,10 @@ export class Histogram {
    */
   readonly #countsAndSum: Float64Array;
 
-  /** Returns the length of the array (`cells`) in which a histogram with these bounds stores its counts and its sum. */
+  /**
+   * Returns the length of the array (`cells`) in which a histogram with these bounds stores its counts and
+   * its sum.
+   */
   static cellCount(bounds: readonly number[]): number {
     return bounds.length + 2;
   }

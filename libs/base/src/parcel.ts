@@ -1,4 +1,8 @@
-/** A parcel is a message payload that is encoded lazily: only if the message leaves this process. A receiver must first call {@link ParcelKind.unpack}, which returns the value if the sender is in this process. It may read the message's bytes only if that call returns nothing. */
+/**
+ * A parcel is a message payload that is encoded lazily: only if the message leaves this process. A receiver
+ * must first call {@link ParcelKind.unpack}, which returns the value if the sender is in this process. It may
+ * read the message's bytes only if that call returns nothing.
+ */
 export interface Parcel {
   /** The message type, which knows how to encode the value. */
   readonly kind: { encode(value: unknown): Uint8Array };

@@ -1,4 +1,7 @@
-/** A seeded pseudo-random number generator. The deterministic state machines, such as the Raft core, get all their randomness from such a generator. */
+/**
+ * A seeded pseudo-random number generator. The deterministic state machines, such as the Raft core, get all
+ * their randomness from such a generator.
+ */
 export interface Prng {
   /** The next 32 bits, 0 to 2^32-1. */
   next(): number;

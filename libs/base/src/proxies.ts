@@ -83,7 +83,8 @@ function isInDomain(name: string, domain: string): boolean {
  *   matches no address.
  */
 function isInRange({ bits, value }: IpAddress, range: string): boolean {
-  const [, firstAddressText = "", prefixLength = bits, lastAddressText = firstAddressText] = /^([^/-]+)(?:\/(\d+)|-(.+))?$/.exec(range) ?? [];
+  const [, firstAddressText = "", prefixLength = bits, lastAddressText = firstAddressText] =
+    /^([^/-]+)(?:\/(\d+)|-(.+))?$/.exec(range) ?? [];
   const first = parseIpAddress(firstAddressText);
   const last = parseIpAddress(lastAddressText);
   if (first?.bits !== bits || last?.bits !== bits || Number(prefixLength) > bits) return false;
@@ -96,9 +97,19 @@ function parseIpAddress(text: string): IpAddress | undefined {
   // The URL parser validates the address, and normalizes its spelling.
   const host = URL.parse(`http://${isV4 || text.startsWith("[") ? text : `[${text}]`}`)?.hostname;
   if (host === undefined) return undefined;
-  if (isV4) return { bits: 32, value: host.split(".").reduce((addressSoFar, octet) => addressSoFar * 256n + BigInt(octet), 0n) };
-  const [groupsBeforeGap = [], groupsAfterGap = []] = host.split("::").map((half) => half.match(/[\da-f]+/g) ?? []);
-  const groups = [...groupsBeforeGap, ...Array<string>(8 - groupsBeforeGap.length - groupsAfterGap.length).fill("0"), ...groupsAfterGap];
+  if (isV4)
+    return {
+      bits: 32,
+      value: host.split(".").reduce((addressSoFar, octet) => addressSoFar * 256n + BigInt(octet), 0n),
+    };
+  const [groupsBeforeGap = [], groupsAfterGap = []] = host
+    .split("::")
+    .map((half) => half.match(/[\da-f]+/g) ?? []);
+  const groups = [
+    ...groupsBeforeGap,
+    ...Array<string>(8 - groupsBeforeGap.length - groupsAfterGap.length).fill("0"),
+    ...groupsAfterGap,
+  ];
   return { bits: 128, value: BigInt(`0x${groups.map((group) => group.padStart(4, "0")).join("")}`) };
 }
 

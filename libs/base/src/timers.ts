@@ -27,7 +27,11 @@ export function pause(delayMs: number, clock?: Pick<Clock, "setTimer">): Promise
   });
 }
 
-/** Runs `task` once, when the clock reaches a multiple of `intervalMs`. The multiple is chosen to lie 0.5 to 1.5 intervals from now. This coalesces timers, so that a thread wakes only once for all tasks with the same interval. Waking the thread costs more than most of these tasks. */
+/**
+ * Runs `task` once, when the clock reaches a multiple of `intervalMs`. The multiple is chosen to lie 0.5 to
+ * 1.5 intervals from now. This coalesces timers, so that a thread wakes only once for all tasks with the same
+ * interval. Waking the thread costs more than most of these tasks.
+ */
 export function setAlignedTimer(clock: Clock, intervalMs: number, task: () => void): Timer {
   const now = clock.now();
   return clock.setTimer(Math.ceil(Math.ceil(now / intervalMs + 0.5) * intervalMs - now), task);

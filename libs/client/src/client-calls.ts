@@ -40,7 +40,11 @@ export const CALLS = {
     { ...DELETE_OPTIONS, ...IF_REVISION_OPTIONS, modRevision: EXPECTED_REVISION, ...COMMON_WRITE_OPTIONS },
     WRITE_ADVICE,
   ),
-  deleteRange: new CallDeclaration("deleteRange", { ...DELETE_OPTIONS, ...COMMON_WRITE_OPTIONS }, WRITE_ADVICE),
+  deleteRange: new CallDeclaration(
+    "deleteRange",
+    { ...DELETE_OPTIONS, ...COMMON_WRITE_OPTIONS },
+    WRITE_ADVICE,
+  ),
   commit: new CallDeclaration("commit", CALL_OPTIONS, TXN_PART_ADVICE),
   compact: new CallDeclaration("compact", { physical: BOOLEAN, ...CALL_OPTIONS }),
   members: new CallDeclaration("members", { serializable: BOOLEAN, ...CALL_OPTIONS }),

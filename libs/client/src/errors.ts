@@ -60,7 +60,10 @@ export type Outcome = "definite" | "unknown";
  */
 export class QuorateError extends JsonError {
   override readonly name = "QuorateError";
-  /** The name of the failure, such as `no-leader`. If a call timed out while it was being retried, this names the failure that caused the retry. `undefined` if there is no more detail than `code`. */
+  /**
+   * The name of the failure, such as `no-leader`. If a call timed out while it was being retried, this names
+   * the failure that caused the retry. `undefined` if there is no more detail than `code`.
+   */
   readonly failure: Failure | undefined;
 
   constructor(
@@ -92,7 +95,11 @@ export function invalidArgument(message: string): QuorateError {
   return new QuorateError("INVALID_ARGUMENT", message, "definite");
 }
 
-/** Returns the error of a call that has timed out before it was sent. The error has no stack trace, which would show only this library anyway. Under overload there are thousands of these errors a second, and capturing their stacks would cost more CPU time than the successful calls. */
+/**
+ * Returns the error of a call that has timed out before it was sent. The error has no stack trace, which
+ * would show only this library anyway. Under overload there are thousands of these errors a second, and
+ * capturing their stacks would cost more CPU time than the successful calls.
+ */
 export function unsentTimeoutError(message: string, failure?: Failure): QuorateError {
   const { stackTraceLimit } = Error;
   Reflect.set(Error, "stackTraceLimit", 0); // Reflect.set doesn't throw if the application has frozen `Error`

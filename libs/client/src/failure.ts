@@ -1,6 +1,10 @@
 import { failureNameForText, type FailureName } from "@quorate/protocol";
 
-/** Maps some of the cluster's failure names to the names that the library reports instead. Most of these failures have the same message as the failure that they are mapped to. etcd sends only messages, so with etcd the library could not tell the two apart. */
+/**
+ * Maps some of the cluster's failure names to the names that the library reports instead. Most of these
+ * failures have the same message as the failure that they are mapped to. etcd sends only messages, so with
+ * etcd the library could not tell the two apart.
+ */
 const RENAMED_FAILURES = {
   "authentication-failed": "invalid-password",
   "empty-operation": "key-not-found",
@@ -38,7 +42,11 @@ export function identifyFailure(name: string | undefined, text: string): Failure
     : (serverName as Failure | undefined);
 }
 
-/** Returns the name of the failure for an error message of etcd, or `undefined` if the message is unknown. If you have a {@link QuorateError}, read its `failure` field instead, which also covers failures that etcd doesn't have. */
+/**
+ * Returns the name of the failure for an error message of etcd, or `undefined` if the message is unknown. If
+ * you have a {@link QuorateError}, read its `failure` field instead, which also covers failures that etcd
+ * doesn't have.
+ */
 export function failureOf(message: string): Failure | undefined {
   // The library may add context before or after etcd's text, so try each part of the message.
   const messageParts = [...message.matchAll(/: | \(/g)].flatMap(({ index }) => [

@@ -149,7 +149,10 @@ export interface ClientDependencies {
   readonly randomId?: (() => bigint) | undefined;
   /** The prefix of the subjects on which the broker lets this client receive. Default: `_INBOX`. */
   readonly inboxPrefix?: string | undefined;
-  /** Checks whether the transport is private enough for a password or token. Returns an error if others could read the secret, and otherwise `undefined`. Default: the transport counts as private. */
+  /**
+   * Checks whether the transport is private enough for a password or token. Returns an error if others could
+   * read the secret, and otherwise `undefined`. Default: the transport counts as private.
+   */
   readonly secrecy?: (() => QuorateError | undefined) | undefined;
   /** @internal Moves `transport` to a broker that reaches the leader. */
   readonly choice?: LeaderSearch | undefined;
@@ -173,7 +176,10 @@ interface Namespace {
   readonly root: QuorateClient;
   /** The keys that the view sees: all keys, or those under a prefix. */
   readonly keys: KeySpace;
-  /** The client on whose behalf the view acts. If this is set, the view is closed with that client, and the view's writes may use the quota margin (headroom beyond the space quota). */
+  /**
+   * The client on whose behalf the view acts. If this is set, the view is closed with that client, and the
+   * view's writes may use the quota margin (headroom beyond the space quota).
+   */
   readonly marginOf?: QuorateClient;
   /** If true, the view still works while the client in `marginOf` is being closed. */
   readonly outlastsClose?: boolean;
@@ -211,9 +217,14 @@ const LEASE_RENEWAL_CALL_KIND = { writes: false, needsLeader: true, isUrgent: tr
 /**
  * A client of a cluster, connected through its NATS brokers.
  *
- * Calls of one turn of the event loop are sent together, so `Promise.all` is much faster than one call after another. Writes of one key take effect in the order of their calls. Other calls may take effect in any order, so await each before the next if that matters.
+ * Calls of one turn of the event loop are sent together, so `Promise.all` is much faster than one call after
+ * another. Writes of one key take effect in the order of their calls. Other calls may take effect in any
+ * order, so await each before the next if that matters.
  *
- * A failed call rejects with a {@link QuorateError}; a wait for a lock may also end with a `ClaimLostError`. Reads are retried until their timeout while the cluster is unavailable. Writes wait for a connection and a leader, but are never retried. The error's `outcome` says whether a failed write may have taken effect. A failed write never takes effect after a later write that has succeeded.
+ * A failed call rejects with a {@link QuorateError}; a wait for a lock may also end with a `ClaimLostError`.
+ * Reads are retried until their timeout while the cluster is unavailable. Writes wait for a connection and a
+ * leader, but are never retried. The error's `outcome` says whether a failed write may have taken effect. A
+ * failed write never takes effect after a later write that has succeeded.
  */
 export class QuorateClient implements AsyncDisposable {
   /** Changes the members of the cluster and its leader. See also `members`. */
@@ -247,7 +258,10 @@ export class QuorateClient implements AsyncDisposable {
    * another.
    */
   readonly #root: QuorateClient;
-  /** The client on whose behalf this client acts. Set only if this client may write beyond the space quota. See `Namespace.marginOf`. */
+  /**
+   * The client on whose behalf this client acts. Set only if this client may write beyond the space quota.
+   * See `Namespace.marginOf`.
+   */
   readonly #quotaMarginOwner: QuorateClient | undefined;
   readonly #worksDuringClose: boolean;
   readonly #keySpace: KeySpace;
@@ -302,8 +316,8 @@ export class QuorateClient implements AsyncDisposable {
    * Connects to the broker. The call doesn't wait for the cluster, so only the first request shows whether
    * the cluster is available.
    *
-   * @throws {UnknownClusterError} `cluster` is missing, and the broker has no cluster or several. Or `checkCluster`
-   *   is true, and the broker has only other clusters.
+   * @throws {UnknownClusterError} `cluster` is missing, and the broker has no cluster or several. Or
+   *   `checkCluster` is true, and the broker has only other clusters.
    * @throws {ClusterNameError} `cluster` isn't a valid name.
    * @throws {BrokerAccessError} `credentialsFile` or a file of `tls` is invalid.
    * @throws {BrokerUnreachableError} No broker answered in time.
@@ -323,14 +337,16 @@ export class QuorateClient implements AsyncDisposable {
       checkCredentialsSource(options.credentials);
       connection = await connectToCluster(options, dependencies.clock ?? systemClock);
     } catch (error) {
-      // Errors about the broker are thrown by libraries that the client shares with the services. So these errors lack the `toJSON` method of the client's own errors. Add it here.
+      // Errors about the broker are thrown by libraries that the client shares with the services. So these
+      // errors lack the `toJSON` method of the client's own errors. Add it here.
       throw error instanceof Error ? withJson(error) : error;
     }
     const { cluster, ...connectionParts } = connection;
     const { transport } = connectionParts;
     const clock = dependencies.clock ?? systemClock;
     const requests = new ServiceRequests(connection, new PublicSubjects(parseClusterName(cluster)), clock);
-    // The cluster check is skipped if others could read the client's password on this connection. No warning is needed then, because the client's first call reports that problem and its remedy.
+    // The cluster check is skipped if others could read the client's password on this connection. No warning
+    // is needed then, because the client's first call reports that problem and its remedy.
     const isSafeToSendRequests = options.credentials === undefined || connection.secrecy() === undefined;
     if (options.checkCluster !== false && isSafeToSendRequests) await requests.warnIfUnresponsive();
     const clientOptions =
@@ -620,9 +636,12 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Watches keys: `for await (const event of client.watch(prefix("jobs/")))`. To miss nothing after a read, watch from the read's revision plus one.
+   * Watches keys: `for await (const event of client.watch(prefix("jobs/")))`. To miss nothing after a read,
+   * watch from the read's revision plus one.
    *
-   * The watch ends when the loop exits, the signal is aborted or the client is closed. It fails with a {@link WatchCompactedError} if the next event was compacted or the store was restored. It survives all other failures.
+   * The watch ends when the loop exits, the signal is aborted or the client is closed. It fails with a
+   * {@link WatchCompactedError} if the next event was compacted or the store was restored. It survives all
+   * other failures.
    *
    * @param ranges One range, or several that don't overlap. A string means exactly this key.
    */
@@ -635,9 +654,12 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Caches the decoded keys of a range and keeps them up to date: `await informer.synced`, then `informer.get(key)` and `for await (const event of informer.events())`.
+   * Caches the decoded keys of a range and keeps them up to date: `await informer.synced`, then
+   * `informer.get(key)` and `for await (const event of informer.events())`.
    *
-   * The informer ends when it is closed, its signal is aborted or the client is closed. It fails with an {@link InformerFullError} if it outgrows its limit. It also fails if the cluster refuses to read the range.
+   * The informer ends when it is closed, its signal is aborted or the client is closed. It fails with an
+   * {@link InformerFullError} if it outgrows its limit. It also fails if the cluster refuses to read the
+   * range.
    *
    * @param range A string means exactly this key.
    */
@@ -743,10 +765,15 @@ export class QuorateClient implements AsyncDisposable {
     return new Election(name, CALLS.election.check(options), this.#transactDependencies());
   }
 
-  /** Returns a work queue whose JSON payloads are validated by `schema`, like the values of a bucket. A worker finds the payload in `job.data`. */
+  /**
+   * Returns a work queue whose JSON payloads are validated by `schema`, like the values of a bucket. A worker
+   * finds the payload in `job.data`.
+   */
   queue<S extends Schema>(name: string, schema: S, options?: QueueOptions): TypedQueue<S>;
   /**
-   * Returns a work queue that all clients of the cluster share by its name: `await queue.add({ to: "ann" })`, and `await queue.work(handler)`. No other keys may start with the name and a slash. Reuse the returned object, because its jobs share one lease.
+   * Returns a work queue that all clients of the cluster share by its name: `await queue.add({ to: "ann" })`,
+   * and `await queue.work(handler)`. No other keys may start with the name and a slash. Reuse the returned
+   * object, because its jobs share one lease.
    *
    * @throws {QuorateError} INVALID_ARGUMENT: the keys of this name would be among those of another queue, as
    *   with `mails/delayed`.
@@ -894,7 +921,8 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Returns a bucket: a typed view of the keys under `prefix`, whose JSON values are validated by a schema. For example: `client.bucket("jobs/", jobSchema)`.
+   * Returns a bucket: a typed view of the keys under `prefix`, whose JSON values are validated by a schema.
+   * For example: `client.bucket("jobs/", jobSchema)`.
    *
    * @param schema An object with a `parse` function, or a Standard Schema, such as those of Zod, Valibot and
    *   ArkType.
@@ -996,7 +1024,8 @@ export class QuorateClient implements AsyncDisposable {
       this.#sharedParts.policy.removeLimits();
       this.#sharedParts.markers.close();
     }
-    // End the leases of queue workers first. Otherwise a job's handler could fail because the client is closed, while the worker still holds that job.
+    // End the leases of queue workers first. Otherwise a job's handler could fail because the client is
+    // closed, while the worker still holds that job.
     for (const resource of [...this.#openResources])
       if (resource instanceof WorkerLease) resource.end(clientClosedError());
     for (const resource of [...this.#openResources]) await resource[Symbol.asyncDispose]();
@@ -1028,7 +1057,8 @@ export class QuorateClient implements AsyncDisposable {
       watchKey: (key, options) => this.#root.watch(exactly(key), options),
       keyQueues: this.#sharedParts.keyQueues,
       contention: this.#sharedParts.contention,
-      // A queue worker's client bypasses the limit on concurrent transactions. The worker has taken its jobs already, and shouldn't wait behind new work.
+      // A queue worker's client bypasses the limit on concurrent transactions. The worker has taken its jobs
+      // already, and shouldn't wait behind new work.
       admission: this.#quotaMarginOwner === undefined ? this.#sharedParts.policy.admission : undefined,
       clock: this.#clock,
       randomId: this.#randomId,
@@ -1274,7 +1304,8 @@ export class QuorateClient implements AsyncDisposable {
       spans,
       policy,
       onResponse: (response) => (knownStore.last = tryDecode(decodeHeader, response)),
-      // A client that is being closed must still send requests while its work queues are releasing their jobs.
+      // A client that is being closed must still send requests while its work queues are releasing their
+      // jobs.
       isClosed: () =>
         this.#closed && ![...this.#openResources].some((resource) => resource instanceof LooseEnds),
       beforeWrite: () => this.#sharedParts.startingWatches.beforeWrite(),

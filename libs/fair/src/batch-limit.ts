@@ -7,7 +7,10 @@ import type { Instant } from "@quorate/base";
 export const BATCH_COST = { min: 128 * 1024, max: 2 * 1024 * 1024 };
 /** The target latency of a batch. Batches shrink until the leader responds within this time. */
 export const BATCH_TARGET_MS = 40;
-/** The factor between the baseline latency (that of the smallest batches) and the target latency. It applies if even the smallest batches miss `BATCH_TARGET_MS`, as with a slow disk or distant members. */
+/**
+ * The factor between the baseline latency (that of the smallest batches) and the target latency. It applies
+ * if even the smallest batches miss `BATCH_TARGET_MS`, as with a slow disk or distant members.
+ */
 const BASELINE_LATENCY_FACTOR = 1.5;
 /** How many responses are sampled to measure the latency of the smallest batches. */
 const BASELINE_SAMPLE_COUNT = 16;
@@ -57,7 +60,11 @@ export class BatchLimit {
     this.#backlogsByGateway.set(gateway, { client, reportedAt: now });
   }
 
-  /** Returns the cost limit for a gateway's batches. One client may have waiting requests in several gateways, and would then get several shares. So these gateways split one limit among them, but only while another client is waiting too. */
+  /**
+   * Returns the cost limit for a gateway's batches. One client may have waiting requests in several gateways,
+   * and would then get several shares. So these gateways split one limit among them, but only while another
+   * client is waiting too.
+   */
   costLimitFor(gateway: bigint, now: Instant): number {
     const backlogs = this.#backlogsByGateway;
     if (backlogs.size < 2) return this.#costLimit;

@@ -21,7 +21,10 @@ interface QueueEntry<T> extends Ticket<T> {
   next: QueueEntry<T> | undefined;
 }
 
-/** The number of new flows after which idle flows are deleted. Without this cleanup, a steady supply of new flow names would exhaust the memory. */
+/**
+ * The number of new flows after which idle flows are deleted. Without this cleanup, a steady supply of new
+ * flow names would exhaust the memory.
+ */
 const NEW_FLOWS_MAX = 8192;
 
 /**
@@ -42,7 +45,10 @@ class Flow<T> implements HeapItem {
   /** The item that this flow serves next. */
   first: QueueEntry<T> | undefined;
   last: QueueEntry<T> | undefined;
-  /** The virtual clock for the child flows. Its value is the total cost of the items that would have been served from a child that was never idle. */
+  /**
+   * The virtual clock for the child flows. Its value is the total cost of the items that would have been
+   * served from a child that was never idle.
+   */
   virtualTime = 0;
   children: Map<string | number, Flow<T>> | undefined;
   /** The child flows that have queued items, ordered by virtual finish time. */

@@ -12,7 +12,10 @@ export interface Work {
   /** The cost of this work. The cost must be above 0, and has the same unit as `costPerTurn`. */
   readonly cost: number;
   readonly run: () => void;
-  /** Called instead of `run` if the work is rejected because the queue is over its limit. Work without this callback is never rejected. The queue is then shortened by running its next item at once. */
+  /**
+   * Called instead of `run` if the work is rejected because the queue is over its limit. Work without this
+   * callback is never rejected. The queue is then shortened by running its next item at once.
+   */
   readonly refuse?: () => void;
 }
 

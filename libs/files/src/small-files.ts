@@ -1,4 +1,5 @@
-// Reads files and streams with a size limit. Without a limit, a wrong path to a disk image or to /dev/zero would exhaust the memory. The bytes are counted as they arrive, because a pipe or a device has no size.
+// Reads files and streams with a size limit. Without a limit, a wrong path to a disk image or to /dev/zero
+// would exhaust the memory. The bytes are counted as they arrive, because a pipe or a device has no size.
 /* eslint-disable quorate/no-blocking-calls -- the rule looks at the callers of these functions */
 import { closeSync, openSync, readSync } from "node:fs";
 import { open } from "node:fs/promises";

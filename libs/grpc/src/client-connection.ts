@@ -68,7 +68,10 @@ export const DEADLINE_EXCEEDED_STATUS: GrpcStatus = {
  * The HTTP/2 flow-control window of a stream: the server may send this many bytes while the stream is paused.
  */
 const STREAM_WINDOW_BYTES = 1024 * 1024;
-/** Node's `maxSessionMemory`, in megabytes. Node resets streams while more than this amount waits to be sent. Node's default of 10 MB is too low, because a data import sends more than that at once. */
+/**
+ * Node's `maxSessionMemory`, in megabytes. Node resets streams while more than this amount waits to be sent.
+ * Node's default of 10 MB is too low, because a data import sends more than that at once.
+ */
 const SESSION_MEMORY_MEGABYTES_MAX = 256;
 
 /**
@@ -97,7 +100,10 @@ export class GrpcConnection implements Disposable {
       hasCalls: () => this.#openStreamCount > 0,
       ping: () => {
         if (this.isOpen) session.ping((error) => error ?? probe.recordActivity());
-        // The connection has received a GOAWAY, after which Node sends no pings. If only unary calls are open, the connection counts as alive, because their deadlines detect a dead server. A watch stream has no deadline. So if one is open, the probe is left to time out, which forces the stream to reconnect.
+        // The connection has received a GOAWAY, after which Node sends no pings. If only unary calls are
+        // open, the connection counts as alive, because their deadlines detect a dead server. A watch stream
+        // has no deadline. So if one is open, the probe is left to time out, which forces the stream to
+        // reconnect.
         else if (this.#openUnaryCallCount === this.#openStreamCount) probe.recordActivity();
       },
       giveUp: () => this.#destroy(new Error("the server answers no ping")),
@@ -168,7 +174,10 @@ export class GrpcConnection implements Disposable {
     return !this.session.closed && !this.session.destroyed;
   }
 
-  /** Makes a unary call: sends one request message and receives one response message. The gRPC method at `path` may also be a streaming method. */
+  /**
+   * Makes a unary call: sends one request message and receives one response message. The gRPC method at
+   * `path` may also be a streaming method.
+   */
   call(
     path: string,
     request: Uint8Array,

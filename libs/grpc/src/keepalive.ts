@@ -4,9 +4,15 @@ import { ErrorCode } from "./http2/frames";
 
 /** etcd's `--grpc-keepalive-*`, in milliseconds. */
 export interface KeepaliveOptions {
-  /** The shortest allowed interval between the pings of a client that has running calls. 0 selects grpc-go's default. */
+  /**
+   * The shortest allowed interval between the pings of a client that has running calls. 0 selects grpc-go's
+   * default.
+   */
   readonly minTimeMs: number;
-  /** The server pings a client that has been idle for this time. If this is 0, grpc-go's defaults apply for both this interval and `timeoutMs`. */
+  /**
+   * The server pings a client that has been idle for this time. If this is 0, grpc-go's defaults apply for
+   * both this interval and `timeoutMs`.
+   */
   readonly intervalMs: number;
   /** How long the client may take to acknowledge a ping before the server disconnects the client. */
   readonly timeoutMs: number;
@@ -26,7 +32,11 @@ const GRPC_INTERVAL_MS_MIN = 1000;
 /** The minimum interval between the pings of a client without running calls. */
 const IDLE_PING_INTERVAL_MS_MIN = 2 * HOUR_MS;
 
-/** Detects dead clients with keepalive pings, and disconnects clients that ping too often. TLS clients may ping as often as they like. That matches etcd, which serves them with Go's HTTP server and so doesn't count their pings. */
+/**
+ * Detects dead clients with keepalive pings, and disconnects clients that ping too often. TLS clients may
+ * ping as often as they like. That matches etcd, which serves them with Go's HTTP server and so doesn't count
+ * their pings.
+ */
 export function keepAlive(
   connection: Http2Connection,
   options: KeepaliveOptions,

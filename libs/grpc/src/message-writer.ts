@@ -67,7 +67,11 @@ export class MessageWriter {
     return this.#checkBackpressure();
   }
 
-  /** Writes messages that differ only in their first bytes (the head) and share the rest (the tail). Stops when no message is left or the stream applies backpressure. The tail is copied in bulk, and each head is filled in afterwards. That takes a few nanoseconds per message instead of almost a microsecond. */
+  /**
+   * Writes messages that differ only in their first bytes (the head) and share the rest (the tail). Stops
+   * when no message is left or the stream applies backpressure. The tail is copied in bulk, and each head is
+   * filled in afterwards. That takes a few nanoseconds per message instead of almost a microsecond.
+   */
   writeShared(messages: SharedMessages): boolean {
     while (messages.remaining > 0) {
       const framedLength = PREFIX_BYTES + messages.nextLength;
@@ -113,7 +117,11 @@ export class MessageWriter {
     chunk.set(sharedTail, startOffset + PREFIX_BYTES + headLength);
     this.#usedBytes = startOffset + heads.length * framedLength;
     if (heads.length > 1)
-      chunk.fill(chunk.subarray(startOffset, startOffset + framedLength), startOffset + framedLength, this.#usedBytes);
+      chunk.fill(
+        chunk.subarray(startOffset, startOffset + framedLength),
+        startOffset + framedLength,
+        this.#usedBytes,
+      );
     let offset = startOffset + PREFIX_BYTES;
     for (const head of heads) {
       for (let byteIndex = 0; byteIndex < headLength; byteIndex += 1)

@@ -1,6 +1,10 @@
 import type { Clock, Timer } from "@quorate/base";
 
-/** How long the server may be silent before it is pinged. This value and the timeout below are those of etcdctl. Its gRPC library pings at most every 10 seconds, because servers disconnect clients that ping more often. */
+/**
+ * How long the server may be silent before it is pinged. This value and the timeout below are those of
+ * etcdctl. Its gRPC library pings at most every 10 seconds, because servers disconnect clients that ping more
+ * often.
+ */
 const PING_AFTER_SECONDS = 10;
 const PING_TIMEOUT_SECONDS = 6;
 

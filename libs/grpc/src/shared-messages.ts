@@ -1,4 +1,8 @@
-/** A list of encoded messages that differ only in their first bytes (heads) and share the remaining bytes (the tail). So an event for thousands of watchers on one stream is encoded only once. Each message is assembled when the client can receive it. */
+/**
+ * A list of encoded messages that differ only in their first bytes (heads) and share the remaining bytes (the
+ * tail). So an event for thousands of watchers on one stream is encoded only once. Each message is assembled
+ * when the client can receive it.
+ */
 export class SharedMessages {
   #takenCount = 0;
   /** The total size of the messages that were taken so far. */

@@ -34,11 +34,18 @@ export interface AccessOptions {
    * host names of these URLs.
    */
   readonly ownUrls: readonly string[];
-  /** True if this server has no flags for CORS or for advertised host names. Error messages then don't suggest those flags. */
+  /**
+   * True if this server has no flags for CORS or for advertised host names. Error messages then don't suggest
+   * those flags.
+   */
   readonly lacksAccessFlags?: boolean;
 }
 
-/** Matches the paths of health probes. Probes are exempt from the `Host` check, which is safe because they reveal no keys. The exemption is needed because uptime monitors and PowerShell look like browsers, and use any host name. */
+/**
+ * Matches the paths of health probes. Probes are exempt from the `Host` check, which is safe because they
+ * reveal no keys. The exemption is needed because uptime monitors and PowerShell look like browsers, and use
+ * any host name.
+ */
 const PROBE_PATH_PATTERN = /^\/(?:health|(?:livez|readyz)(?:\/[\w-]+)?)(?:\?|$)/;
 
 const CORS_HEADERS: OutgoingHttpHeaders = {
@@ -57,7 +64,8 @@ export class HttpAccess {
     this.#lacksAccessFlags = lacksAccessFlags;
     this.#corsOrigins = new Set(corsOrigins.map((origin) => origin.toLowerCase().replace(/\/$/, "")));
     this.#hostWhitelist = hostWhitelist && new Set(hostWhitelist.map((host) => host.toLowerCase()));
-    // The host names in `--cors` count as names of this server. A reverse proxy may serve the web UI under such a name, and forward it in the `Host` header. Pages from those origins are trusted anyway.
+    // The host names in `--cors` count as names of this server. A reverse proxy may serve the web UI under
+    // such a name, and forward it in the `Host` header. Pages from those origins are trusted anyway.
     const authorities = [...ownUrls, ...corsOrigins].map((url) => url.split("/")[2] ?? "");
     this.#knownHostNames = new Set(authorities.map(withoutPort));
   }
@@ -91,7 +99,8 @@ export class HttpAccess {
         text: `Web pages of this origin may not send requests.${this.#lacksAccessFlags ? "" : " Add it to --cors."}`,
       };
     const needsKnownHost =
-      this.#hostWhitelist !== undefined || (isFromBrowser(request) && !PROBE_PATH_PATTERN.test(request.url ?? ""));
+      this.#hostWhitelist !== undefined ||
+      (isFromBrowser(request) && !PROBE_PATH_PATTERN.test(request.url ?? ""));
     if (isEncrypted || !needsKnownHost) return undefined;
     const host = withoutPort(authorityOf(headers));
     if (this.#allowsHost(host)) return undefined;
@@ -110,7 +119,8 @@ export class HttpAccess {
   #allowsOrigin(headers: IncomingHttpHeaders, isEncrypted: boolean): boolean {
     const { origin, "sec-fetch-site": fetchSite } = headers;
     if (origin === undefined || this.#corsOrigins.has("*") || this.#corsOrigins.has(origin)) return true;
-    // Prefer the browser's `Sec-Fetch-Site` header, because it stays correct behind a proxy that changes the scheme or the host.
+    // Prefer the browser's `Sec-Fetch-Site` header, because it stays correct behind a proxy that changes the
+    // scheme or the host.
     if (fetchSite !== undefined) return fetchSite === "same-origin";
     return origin === `${isEncrypted ? "https" : "http"}://${authorityOf(headers).toLowerCase()}`;
   }

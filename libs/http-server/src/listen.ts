@@ -16,7 +16,12 @@ const SOCKET_PATH_BYTES_MAX = process.platform === "darwin" ? 103 : 107;
  */
 const portsBoundToSpecificHosts = new Set<number>();
 
-/** Registers the URLs on which this process will listen, to avoid port conflicts between its own listeners. A listener on `0.0.0.0:PORT` normally binds IPv6 too, which would conflict with a listener on `[::1]:PORT`. So if a specific address is registered for the port, the `0.0.0.0` listener binds only IPv4, whichever listener starts first. */
+/**
+ * Registers the URLs on which this process will listen, to avoid port conflicts between its own listeners. A
+ * listener on `0.0.0.0:PORT` normally binds IPv6 too, which would conflict with a listener on `[::1]:PORT`.
+ * So if a specific address is registered for the port, the `0.0.0.0` listener binds only IPv4, whichever
+ * listener starts first.
+ */
 export function registerListenUrls(urls: readonly string[]): void {
   for (const url of urls) {
     const port = /^(?!unix)\w+:\/\/(?!0\.0\.0\.0:).*:([1-9]\d*)$/.exec(url)?.[1];
@@ -25,7 +30,8 @@ export function registerListenUrls(urls: readonly string[]): void {
 }
 
 /**
- * Makes `server` listen on the URL of a TCP address or a Unix socket (see the schema `listenUrl`). A socket file that an exited process has left behind is replaced.
+ * Makes `server` listen on the URL of a TCP address or a Unix socket (see the schema `listenUrl`). A socket
+ * file that an exited process has left behind is replaced.
  *
  * @returns The URL with the real port, because port 0 lets the system choose one.
  * @throws {ListenError} The address can't be used, usually because another process uses it.

@@ -51,7 +51,8 @@ export function rankingTable(
   const hasKeyColumn = ranking === "connections";
   const sorted = sortedLoads(rankings[ranking], sortBy);
   const omittedLoads = sorted.slice(rowsMax);
-  // A ranking keeps only its busiest entries. If it is full, it may have dropped others already, so the number of omitted entries is only a lower bound.
+  // A ranking keeps only its busiest entries. If it is full, it may have dropped others already, so the
+  // number of omitted entries is only a lower bound.
   const omittedLabel = `(${sorted.length >= RANKING_ROWS_MAX ? "at least " : ""}${omittedLoads.length} more)`;
   const shownLoads: NamedLoad[] = [
     ...sorted.slice(0, rowsMax),

@@ -106,7 +106,11 @@ export interface Slowed extends Setbacks {
 /** Statistics of the recent requests for keys and leases. */
 export interface Activity {
   readonly total: Load;
-  /** The busiest connections, users, prefixes and so on. Each ranking is the union of the top 20 by requests, by writes and by bytes, and is sorted by requests. The ranking `services` lists the NATS clients that have a name. */
+  /**
+   * The busiest connections, users, prefixes and so on. Each ranking is the union of the top 20 by requests,
+   * by writes and by bytes, and is sorted by requests. The ranking `services` lists the NATS clients that
+   * have a name.
+   */
   readonly rankings: Readonly<Record<Ranking, readonly NamedLoad[]>>;
   /** The statistics per second, newest first. Seconds without requests are left out. */
   readonly seconds: readonly Second[];
@@ -116,7 +120,10 @@ export interface Activity {
   readonly slowed: readonly Slowed[];
 }
 
-/** A gateway's activity report that is older than this is left out of the rankings. A busy gateway reports every second, so an older report comes from a gateway that has exited. */
+/**
+ * A gateway's activity report that is older than this is left out of the rankings. A busy gateway reports
+ * every second, so an older report comes from a gateway that has exited.
+ */
 const REPORT_AGE_SECONDS_MAX = 3;
 
 /** Adds up the activity of several gateways. */
@@ -146,7 +153,10 @@ export function mapRankings<T>(create: (ranking: Ranking) => T): Record<Ranking,
   return Object.fromEntries(RANKINGS.map((ranking) => [ranking, create(ranking)])) as Record<Ranking, T>;
 }
 
-/** Sums the request counts that have the same name, and returns the busiest entries (see {@link topLoads}). The field `key` (a recently used key) is taken from the first entry of each name. */
+/**
+ * Sums the request counts that have the same name, and returns the busiest entries (see {@link topLoads}).
+ * The field `key` (a recently used key) is taken from the first entry of each name.
+ */
 export function mergeLoads(loads: readonly NamedLoad[]): NamedLoad[] {
   const sums = [...Map.groupBy(loads, ({ name }) => name)].map(([name, group]) => ({
     ...group[0],

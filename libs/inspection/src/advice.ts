@@ -23,7 +23,10 @@ export interface Problem {
   readonly state: "warning" | "error";
   readonly text: string;
   readonly remedy: string;
-  /** The remedy in machine-readable form. Set only for the standard remedies of the type `Remedy`, such as starting or replacing a member. */
+  /**
+   * The remedy in machine-readable form. Set only for the standard remedies of the type `Remedy`, such as
+   * starting or replacing a member.
+   */
   readonly action?: Remedy | undefined;
 }
 
@@ -52,7 +55,9 @@ const SCHEDULED_COMPACTION_REMEDY =
  * The low-space warning for each compaction mode. The warning is shown if the store will be full within a day
  * and has already used the fraction `usageRatio` of its quota.
  */
-const SPACE_ADVICE_BY_COMPACTION_MODE: Readonly<Record<SpaceFacts["compaction"], { usageRatio: number; remedy: string }>> = {
+const SPACE_ADVICE_BY_COMPACTION_MODE: Readonly<
+  Record<SpaceFacts["compaction"], { usageRatio: number; remedy: string }>
+> = {
   off: {
     usageRatio: 0.1,
     remedy:
@@ -140,7 +145,8 @@ export function unresponsiveMemberProblem(
     text: isUnstarted ? "it was added, and has never started" : unresponsiveText,
     ...remedyFields({ kind: "start", members: [name] }, ...extraSentences),
   });
-  // This member hasn't joined the restored cluster yet, so it is unknown which data are on its disk. The advice is therefore to leave its data directory alone.
+  // This member hasn't joined the restored cluster yet, so it is unknown which data are on its disk. The
+  // advice is therefore to leave its data directory alone.
   if (restoredRevision !== undefined && awaitedMembers?.includes(id) === true && !isUnstarted)
     return createProblem(
       `This cluster was restored to revision ${restoredRevision}. Leave the data directory of ${name} as it is: if that has another restore point, the start shows it.`,
@@ -228,7 +234,8 @@ export function noLeaderProblem(members: readonly MemberOverview[] = []): Proble
     standbySite: respondingMembers.find(isStandby)?.site,
   } as const;
   const { restoredRevision, awaitedMembers } = mostUpToDateMember?.state!.machine ?? {};
-  // `awaitedMembers` lists the restored members that haven't seen a leader yet. If the most up-to-date member is in that list, it was just restored and is waiting for the other members.
+  // `awaitedMembers` lists the restored members that haven't seen a leader yet. If the most up-to-date member
+  // is in that list, it was just restored and is waiting for the other members.
   if (awaitedMembers?.includes(mostUpToDateMember!.id) === true)
     return {
       subject: "leader",
@@ -279,7 +286,10 @@ export function partitionProblem(
   };
 }
 
-/** Describes a member whose quarantined data (old data that was moved aside) contains writes that the cluster may lack. */
+/**
+ * Describes a member whose quarantined data (old data that was moved aside) contains writes that the cluster
+ * may lack.
+ */
 export function quarantinedWritesProblem(name: string, quarantined: KeptWrites): Problem {
   return {
     subject: "kept writes",
@@ -322,7 +332,9 @@ export function otherClusterProblem({ name, state: memberState }: MemberOverview
   const { otherCluster, dataDir } = memberState!.machine!;
   const detectedCluster = otherCluster!;
   const isHarmless =
-    detectedCluster.mayBeIdle === true && detectedCluster.split !== "serving" && detectedCluster.restorePoints === undefined;
+    detectedCluster.mayBeIdle === true &&
+    detectedCluster.split !== "serving" &&
+    detectedCluster.restorePoints === undefined;
   const state = isHarmless ? "warning" : "error";
   return {
     subject: "two clusters",
@@ -436,13 +448,15 @@ export function spaceProblem(
   growingPrefix: string | undefined,
 ): Problem | undefined {
   const { usedBytes, quotaBytes, keptBytes = 0, secondsLeft, compaction } = space;
-  // Fall back to general advice if the compaction mode is missing, as with etcd, or is one that only a newer build knows.
+  // Fall back to general advice if the compaction mode is missing, as with etcd, or is one that only a newer
+  // build knows.
   const { usageRatio, remedy } = (compaction && SPACE_ADVICE_BY_COMPACTION_MODE[compaction]) ?? {
     usageRatio: 0.5,
     remedy: DEFAULT_SPACE_REMEDY,
   };
   const willBeFullSoon = keptBytes > usageRatio * quotaBytes && (secondsLeft ?? Infinity) < DAY_SECONDS;
-  if (quotaBytes === 0 || (!willBeFullSoon && usedBytes <= QUOTA_USAGE_WARNING_RATIO * quotaBytes)) return undefined;
+  if (quotaBytes === 0 || (!willBeFullSoon && usedBytes <= QUOTA_USAGE_WARNING_RATIO * quotaBytes))
+    return undefined;
   const textParts = [
     `${sizeText(usedBytes)} of the quota of ${sizeText(quotaBytes)} are used`,
     secondsLeft !== undefined &&
@@ -534,7 +548,9 @@ export function lateBackupProblem(backups: BackupFacts): Problem | undefined {
   const { late: isOverdue, last: lastBackup, lastFailure, continuous, lagMs = 0, unconfirmed } = backups;
   const isBehind = continuous === true && lagMs > BACKUP_LAG_MS_MAX;
   if (!isOverdue && !isBehind && lastBackup !== undefined) return undefined;
-  // `unconfirmed` is the reason why the agent can't confirm that its backups are restorable. If it is set, it is the current cause and has its own warning. The last failure is then left out of the text, because it may be long past.
+  // `unconfirmed` is the reason why the agent can't confirm that its backups are restorable. If it is set, it
+  // is the current cause and has its own warning. The last failure is then left out of the text, because it
+  // may be long past.
   const reasonSuffix =
     lastFailure === undefined || unconfirmed !== undefined ? "" : `: ${lastFailure.reason}`;
   const symptom = isBehind

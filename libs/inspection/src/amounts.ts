@@ -12,7 +12,10 @@ export function sizeText(bytes: number): string {
     : `${(bytes / 1024 ** unitIndex).toFixed(1)} ${SIZE_UNITS[unitIndex]!}`;
 }
 
-/** Formats a duration as a whole number with a unit, such as "90 s" or "3 minutes". It uses the largest unit in which the number is at least 2. */
+/**
+ * Formats a duration as a whole number with a unit, such as "90 s" or "3 minutes". It uses the largest unit
+ * in which the number is at least 2.
+ */
 export function durationText(seconds: number): string {
   const [unit, secondsPerUnit] = TIME_UNITS.find(([, unitSeconds]) => seconds >= 2 * unitSeconds) ?? ["s", 1];
   return `${Math.round(seconds / secondsPerUnit)} ${unit}`;

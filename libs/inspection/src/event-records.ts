@@ -1,6 +1,9 @@
 import type { ClusterEvent, EventKind, RevisionTime } from "./timeline";
 
-/** An event of the cluster's timeline (its event log), in the form that members store and exchange. Records with the same id merge like a CRDT: the result doesn't depend on the order of the merges. */
+/**
+ * An event of the cluster's timeline (its event log), in the form that members store and exchange. Records
+ * with the same id merge like a CRDT: the result doesn't depend on the order of the merges.
+ */
 export interface EventRecord extends Pick<
   ClusterEvent,
   "id" | "time" | "kind" | "text" | "memberId" | "until"
@@ -42,7 +45,10 @@ export interface TimelineQuery {
 
 /** How far one member has replicated another member's timeline. */
 export interface TimelineCursor {
-  /** Identifies the run of the other member's process. After a restart it differs, and replication starts over. */
+  /**
+   * Identifies the run of the other member's process. After a restart it differs, and replication starts
+   * over.
+   */
   readonly incarnation: number;
   /** The other member's count of timeline changes at the time of its last response. */
   readonly change: number;

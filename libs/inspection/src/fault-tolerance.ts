@@ -36,8 +36,10 @@ export function assessFaultTolerance({
     services.reduce((minimum, { running }) => Math.min(minimum, running - 1), quorumMargin),
   );
   const limitingServices = services.filter(({ running }) => running - 1 <= survivableFailures);
-  // A broker is visible only if some service is connected to it, so the broker count may be too low. The result's text has this caveat only if the brokers are what limits the fault tolerance.
-  const dependsOnBrokers = survivableFailures < quorumMargin && limitingServices.some(({ kind }) => kind === "broker");
+  // A broker is visible only if some service is connected to it, so the broker count may be too low. The
+  // result's text has this caveat only if the brokers are what limits the fault tolerance.
+  const dependsOnBrokers =
+    survivableFailures < quorumMargin && limitingServices.some(({ kind }) => kind === "broker");
   const caveat = dependsOnBrokers && !isDevelopment ? ". A broker that no service uses can't be seen" : "";
   const countTexts = limitingServices.map(
     ({ kind, running }) => `${running} ${kind}${running === 1 ? "" : "s"}`,

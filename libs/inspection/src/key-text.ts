@@ -1,4 +1,5 @@
-// Converts keys to readable text and back. The conversions allocate no object per byte, because a member may have to convert a key of a megabyte on its event loop.
+// Converts keys to readable text and back. The conversions allocate no object per byte, because a member may
+// have to convert a key of a megabyte on its event loop.
 
 const UTF8_ENCODER = new TextEncoder();
 const UTF8_DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -17,7 +18,11 @@ const PRINTABLE_CHAR_PATTERN = /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u;
 const CODE_POINT_MIN = { 2: 0x80, 3: 0x800, 4: 0x10000 };
 const CODE_POINT_MAX = 0x10ffff;
 
-/** Percent-encodes a key for display. Letters, digits, symbols and spaces stay unchanged. Every other byte, and the percent sign itself, is written as `%XX` in hexadecimal. Two different keys never have the same text. */
+/**
+ * Percent-encodes a key for display. Letters, digits, symbols and spaces stay unchanged. Every other byte,
+ * and the percent sign itself, is written as `%XX` in hexadecimal. Two different keys never have the same
+ * text.
+ */
 export function keyText(key: Uint8Array): string {
   const text = UTF8_DECODER.decode(key);
   if (NEEDS_NO_ESCAPE.test(text)) return text;
@@ -65,7 +70,8 @@ export function parseKeyText(text: string): Uint8Array {
   const digitAt = (offset: number): number => HEX_DIGIT_VALUES[bytes[offset] ?? 0]!;
   let decodedLength = 0;
   for (let offset = 0; offset < bytes.length;) {
-    const isEscape = bytes[offset] === PERCENT_SIGN_BYTE && digitAt(offset + 1) >= 0 && digitAt(offset + 2) >= 0;
+    const isEscape =
+      bytes[offset] === PERCENT_SIGN_BYTE && digitAt(offset + 1) >= 0 && digitAt(offset + 2) >= 0;
     bytes[decodedLength++] = isEscape ? 16 * digitAt(offset + 1) + digitAt(offset + 2) : bytes[offset]!;
     offset += isEscape ? 3 : 1;
   }

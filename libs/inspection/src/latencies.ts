@@ -46,5 +46,7 @@ export function percentileMs({ first: firstBucket, counts }: Latencies, percent:
     remainingRank -= counts[index]!;
     index += 1;
   }
-  return FIRST_BUCKET_MS * 2 ** ((firstBucket + index + remainingRank / counts[index]!) / BUCKETS_PER_DOUBLING);
+  return (
+    FIRST_BUCKET_MS * 2 ** ((firstBucket + index + remainingRank / counts[index]!) / BUCKETS_PER_DOUBLING)
+  );
 }

@@ -62,7 +62,9 @@ export type BasicOverview = Omit<Overview, "cluster" | "serviceCounts"> &
  * different clusters can have the same id.
  */
 export interface LineageFacts {
-  /** A nonce that is part of this cluster's identity. It distinguishes clusters that have the same cluster id. */
+  /**
+   * A nonce that is part of this cluster's identity. It distinguishes clusters that have the same cluster id.
+   */
   readonly mark?: number | undefined;
   /**
    * The cluster from which this cluster was restored or recovered. `clusterId` is in hexadecimal, and
@@ -90,7 +92,10 @@ export interface OverviewDetails {
    * counts don't include them.
    */
   readonly natsWatchers: readonly NamedWatchers[];
-  /** The names of fan-out processes that run an older release. A client can't address one of those fan-outs by its name. Only gateways of version 0.4.0 send this field. */
+  /**
+   * The names of fan-out processes that run an older release. A client can't address one of those fan-outs by
+   * its name. Only gateways of version 0.4.0 send this field.
+   */
   readonly earlierFanouts?: readonly string[] | undefined;
   /** Gateways, fan-outs, brokers and backup agents. */
   readonly services: readonly ServiceOverview[];
@@ -100,7 +105,10 @@ export interface OverviewDetails {
   readonly growingPrefix?: string | undefined;
   /** Missing if no backup agent runs. */
   readonly backups?: BackupFacts | undefined;
-  /** The newest backup and the newest backup verification that any backup agent has reported. Agents that have exited within the last day count too. */
+  /**
+   * The newest backup and the newest backup verification that any backup agent has reported. Agents that have
+   * exited within the last day count too.
+   */
   readonly reportedBackups?: BackupRecency | undefined;
   /** The broker to which the gateway was last connected. Set only with `isWithoutBroker`. */
   readonly lostBroker?: BrokerFacts | undefined;
@@ -139,7 +147,11 @@ export interface MemberOverview {
   readonly absence?: Absence | undefined;
   /** The member's own status. Missing if the member doesn't respond. */
   readonly state?: MemberState | undefined;
-  /** The time since which the member has not responded to the leader. If that time is unknown, the time since which it has not responded to this gateway. The member may have been down for longer. Set only if `state` is missing. */
+  /**
+   * The time since which the member has not responded to the leader. If that time is unknown, the time since
+   * which it has not responded to this gateway. The member may have been down for longer. Set only if `state`
+   * is missing.
+   */
   readonly silentSince?: number | undefined;
 }
 
@@ -218,7 +230,9 @@ export interface MachineFacts {
   readonly unreached: readonly string[];
   /** The round-trip time to each responding member, by its id in hexadecimal. */
   readonly roundTripsMs: Readonly<Record<string, number>>;
-  /** Peer URLs that are no longer in use, because this member or another member has moved to a new address. */
+  /**
+   * Peer URLs that are no longer in use, because this member or another member has moved to a new address.
+   */
   readonly vacated?: readonly string[] | undefined;
   /**
    * The last entry of the member's log. `quorate recover` compares these entries to pick the most up-to-date
@@ -237,7 +251,10 @@ export interface MachineFacts {
   readonly restoredRevision?: number | undefined;
   /** The hexadecimal ids of the members that have not yet joined the restored cluster. */
   readonly awaitedMembers?: readonly string[] | undefined;
-  /** Describes old data that this member has quarantined (moved to a separate directory). Only data with writes that the cluster lacks are listed. */
+  /**
+   * Describes old data that this member has quarantined (moved to a separate directory). Only data with
+   * writes that the cluster lacks are listed.
+   */
   readonly keptWrites?: readonly KeptWrites[] | undefined;
   /**
    * The number of voters that the cluster had before its recovery. Set only while the cluster has fewer
@@ -289,7 +306,9 @@ export interface SpaceFacts {
    * has compacted in the last hour, and "off" otherwise.
    */
   readonly compaction: "off" | "clients" | "periodic" | "revision" | "space";
-  /** The bytes that compaction in the mode "space" has to keep: the store's size minus the removable history. */
+  /**
+   * The bytes that compaction in the mode "space" has to keep: the store's size minus the removable history.
+   */
   readonly keptBytes: number;
   /** The time until the store is full at its recent growth rate. Missing if the store isn't growing. */
   readonly secondsLeft?: number | undefined;
@@ -324,14 +343,20 @@ export interface GatewayFacts {
    * if the member runs no broker.
    */
   readonly ownBrokerUrls?: readonly string[] | undefined;
-  /** Some of the applications whose client library can't address a specific gateway. Their requests go to the NATS queue group of all gateways instead. */
+  /**
+   * Some of the applications whose client library can't address a specific gateway. Their requests go to the
+   * NATS queue group of all gateways instead.
+   */
   readonly queueGroupClients: readonly string[];
 }
 
 /** The security-relevant settings of a gateway's process. */
 export interface GatewaySecurity {
   readonly openAddresses: readonly OpenAddressFacts[];
-  /** The settings that make one listen address less secure than the gateway's other addresses. Enabling authentication doesn't remove these weaknesses. */
+  /**
+   * The settings that make one listen address less secure than the gateway's other addresses. Enabling
+   * authentication doesn't remove these weaknesses.
+   */
   readonly weaknesses: readonly { readonly url: string; readonly text: string; readonly remedy: string }[];
   readonly hasAuditLog: boolean;
   readonly nodeVersion: string;
@@ -369,9 +394,15 @@ export interface BackupFacts {
       }
     | undefined;
   readonly lastFailure?: { readonly reason: string } | undefined;
-  /** Why the backup agent can't confirm that the backups contain the cluster's writes. Missing if the agent has confirmed that. */
+  /**
+   * Why the backup agent can't confirm that the backups contain the cluster's writes. Missing if the agent
+   * has confirmed that.
+   */
   readonly unconfirmed?: string | undefined;
-  /** A message that says that the backups have vanished from the backup target. While it is set, the agent makes no new backups. */
+  /**
+   * A message that says that the backups have vanished from the backup target. While it is set, the agent
+   * makes no new backups.
+   */
   readonly loss?: string | undefined;
   /** The last verification since the agent's start, with its time in milliseconds since 1970. */
   readonly lastVerification?: { readonly at: number; readonly hasPassed: boolean } | undefined;
@@ -393,7 +424,11 @@ export interface BackupRecency {
   readonly lastVerification?: BackupFacts["lastVerification"];
 }
 
-/** Maps each kind of status report to its content. Processes exchange these reports to build a cluster overview. The reader of a report may run another release, so fields may only be added. Any other change needs a new kind of report. */
+/**
+ * Maps each kind of status report to its content. Processes exchange these reports to build a cluster
+ * overview. The reader of a report may run another release, so fields may only be added. Any other change
+ * needs a new kind of report.
+ */
 export interface StatusReports {
   readonly machine: MachineFacts &
     Pick<OverviewDetails, "growingPrefix"> & {
@@ -426,10 +461,16 @@ export interface StatusReports {
     /** The number of open watch streams. */
     readonly streams: number;
     readonly natsWatchers: readonly NamedWatchers[];
-    /** Says that clients can address this fan-out by its name. Only gateways of version 0.4.0 read this field. Without the field, they would report this fan-out as outdated. */
+    /**
+     * Says that clients can address this fan-out by its name. Only gateways of version 0.4.0 read this field.
+     * Without the field, they would report this fan-out as outdated.
+     */
     readonly canBeChosen: true;
   };
-  /** A small heartbeat from a service that runs as a separate process. The service sends it to all members. They keep the last heartbeat long after the service has exited. */
+  /**
+   * A small heartbeat from a service that runs as a separate process. The service sends it to all members.
+   * They keep the last heartbeat long after the service has exited.
+   */
   readonly presence: {
     readonly kind: Exclude<ServiceOverview["kind"], "broker">;
     readonly name: string;

@@ -69,7 +69,10 @@ export function summarizeHealth(overview: Overview): HealthSummary {
     return { state: "error", text: "This gateway has no broker, so it can't reach the members." };
   if (voters === 0) return { state: "error", text: "No member answers." };
   if (tolerableVoterFailures < 0 && isMajority(votersUp, voters))
-    return { state: "error", text: `${votersUpText} No majority of them can reach each other, so writes wait.` };
+    return {
+      state: "error",
+      text: `${votersUpText} No majority of them can reach each other, so writes wait.`,
+    };
   if (tolerableVoterFailures < 0)
     return {
       state: "error",
@@ -106,9 +109,11 @@ export function findProblems(overview: BasicOverview, context = getRemedyContext
   // If no member answers, the gateway knows nothing about their leader.
   const isLeaderless = !context.hasLeader && members.some(({ state }) => state !== undefined);
   const witnessIssue = witnessProblem(members);
-  // A witness error can explain why there is no leader, for example if the unreachable half of the voters has claimed the witness. So a witness error is listed before the "no leader" problem.
+  // A witness error can explain why there is no leader, for example if the unreachable half of the voters has
+  // claimed the witness. So a witness error is listed before the "no leader" problem.
   const witnessError = witnessIssue?.state === "error" ? witnessIssue : undefined;
-  // The members that were restored from another backup point than the rest. They get no warning of their own, because the split-brain problem already has the advice for them.
+  // The members that were restored from another backup point than the rest. They get no warning of their own,
+  // because the split-brain problem already has the advice for them.
   const membersRestoredToOtherPoint = members
     .flatMap(({ state }) => state?.machine?.otherCluster?.restorePoints?.slice(1) ?? [])
     .flatMap((side) => side.members);
@@ -236,7 +241,11 @@ function otherClusterProblems(members: readonly MemberOverview[]): Problem[] {
     .slice(0, 1);
 }
 
-/** Returns at most one warning about the storage quota, because all members store the same keys. Members that report their machine status are preferred as its source, because that status has the growth forecast. Among those members, the leader is preferred. */
+/**
+ * Returns at most one warning about the storage quota, because all members store the same keys. Members that
+ * report their machine status are preferred as its source, because that status has the growth forecast. Among
+ * those members, the leader is preferred.
+ */
 function spaceProblems(members: readonly MemberOverview[], growingPrefix: string | undefined): Problem[] {
   const preferenceScore = ({ role, state }: MemberOverview): number =>
     (state?.machine ? 2 : 0) + Number(role === "leader");
@@ -305,7 +314,8 @@ function gatewayProblems(
 ): Problem[] {
   const problems: Problem[] = [];
   for (const { flag, path, expiresAt } of certificates) {
-    // Skips a certificate if the process also logs in to the brokers with it. `credentialProblem` warns about such a certificate instead, at a time that depends on the certificate's lifetime.
+    // Skips a certificate if the process also logs in to the brokers with it. `credentialProblem` warns about
+    // such a certificate instead, at a time that depends on the certificate's lifetime.
     if (credentials.some(({ source, owner }) => source === flag && [name, `gateway ${name}`].includes(owner)))
       continue;
     const secondsUntilExpiry = (expiresAt - nowMs) / 1000;
@@ -328,7 +338,9 @@ function gatewayProblems(
 }
 
 function settingProblems(members: readonly MemberOverview[]): Problem[] {
-  const machineStatuses = members.flatMap(({ name, state }) => (state?.machine ? [{ name, ...state.machine }] : []));
+  const machineStatuses = members.flatMap(({ name, state }) =>
+    state?.machine ? [{ name, ...state.machine }] : [],
+  );
   return Object.keys(machineStatuses[0]?.settings ?? {})
     .filter((setting) => new Set(machineStatuses.flatMap(({ settings }) => settings[setting] ?? [])).size > 1)
     .map((setting) => ({

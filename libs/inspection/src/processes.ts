@@ -28,9 +28,15 @@ export interface ServiceOverview {
   readonly startedAt?: number | undefined;
   /** A human-readable summary of what the service is doing. */
   readonly work: string;
-  /** The time since which the service has sent no status report. The service may be down or partitioned. A service inside a member (`isSeparate` is not set) may also have been stopped on purpose. */
+  /**
+   * The time since which the service has sent no status report. The service may be down or partitioned. A
+   * service inside a member (`isSeparate` is not set) may also have been stopped on purpose.
+   */
   readonly silentSince?: number | undefined;
-  /** Set if the service runs as its own process. Such a service tells the members when it shuts down gracefully. */
+  /**
+   * Set if the service runs as its own process. Such a service tells the members when it shuts down
+   * gracefully.
+   */
   readonly isSeparate?: boolean | undefined;
 }
 
@@ -41,7 +47,10 @@ export interface ServiceOverview {
 export interface ServiceCounts {
   readonly gateways: number;
   readonly fanouts: number;
-  /** The number of brokers that have a connection from some running service. Brokers without such a connection can't be counted, so more brokers may be running. */
+  /**
+   * The number of brokers that have a connection from some running service. Brokers without such a connection
+   * can't be counted, so more brokers may be running.
+   */
   readonly brokers: number;
   /** Set for the cluster of `quorate dev`. */
   readonly isDevelopment?: boolean | undefined;
@@ -53,7 +62,10 @@ export const DEVELOPMENT_BROKER = "broker1";
 /** How often a service that runs as a separate process sends its heartbeat to the members. */
 export const PRESENCE_INTERVAL_MS = 2000;
 
-/** A credential that expires. A process uses it to log in to the brokers or to S3. Times are milliseconds since 1970. */
+/**
+ * A credential that expires. A process uses it to log in to the brokers or to S3. Times are milliseconds
+ * since 1970.
+ */
 export interface CredentialFacts {
   /** The command-line flag that names the credential's file, or "S3". */
   readonly source: string;

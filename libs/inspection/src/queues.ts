@@ -2,7 +2,10 @@
 import type { TextTable } from "./activity-rows";
 import { durationText, numberText, truncateText } from "./amounts";
 
-/** The maximum number of work queues that a member normally reports. Further queues are reported only if they have dead jobs (jobs that have failed for good), again up to this number. */
+/**
+ * The maximum number of work queues that a member normally reports. Further queues are reported only if they
+ * have dead jobs (jobs that have failed for good), again up to this number.
+ */
 export const QUEUES_MAX = 100;
 
 export const JOB_STATES = ["waiting", "delayed", "running", "dead"] as const;

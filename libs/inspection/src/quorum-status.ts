@@ -29,7 +29,10 @@ export function isUp({ state, absence }: QuorumMember): boolean {
   return state !== undefined && (state.fault ?? absence) === undefined;
 }
 
-/** Returns whether the network link between two members works. The link counts as broken only if both members report each other as unreachable. If only one member reports that, the other member has just started. */
+/**
+ * Returns whether the network link between two members works. The link counts as broken only if both members
+ * report each other as unreachable. If only one member reports that, the other member has just started.
+ */
 export function canReachEachOther(a: QuorumMember, b: QuorumMember): boolean {
   const reportsUnreachable = ({ state }: QuorumMember, { id = "" }: QuorumMember): boolean =>
     state?.machine?.unreached.includes(id) === true;
@@ -37,7 +40,8 @@ export function canReachEachOther(a: QuorumMember, b: QuorumMember): boolean {
 }
 
 /**
- * Counts the voters that are up and can reach each other, and computes how many more voters may fail. Only voters are considered here: `assessFaultTolerance` also considers gateways, fan-outs and brokers.
+ * Counts the voters that are up and can reach each other, and computes how many more voters may fail. Only
+ * voters are considered here: `assessFaultTolerance` also considers gateways, fan-outs and brokers.
  *
  * @param witness The state of the witness. Needed if `members` omits the members' reports about it.
  */

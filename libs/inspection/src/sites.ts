@@ -59,7 +59,10 @@ export function groupBySite(members: readonly MemberOverview[]): SiteOverview[] 
   });
 }
 
-/** Returns an error for each standby site (a site kept for failover) in which no standby member responds. After a failover, the site that failed gets this error until it returns. */
+/**
+ * Returns an error for each standby site (a site kept for failover) in which no standby member responds.
+ * After a failover, the site that failed gets this error until it returns.
+ */
 export function standbySiteProblems(members: readonly MemberOverview[]): Problem[] {
   return standbySitesOf(members, isShownAsVoter).flatMap((site) => {
     const standbys = members.filter((member) => member.site === site && isStandby(member));

@@ -33,7 +33,10 @@ export type EventKind =
 
 /** An entry of the timeline. */
 export interface ClusterEvent {
-  /** The event's id, which is the same on all members. One event can stand for several repeated occurrences. Its id then stays the same while its count grows. */
+  /**
+   * The event's id, which is the same on all members. One event can stand for several repeated occurrences.
+   * Its id then stays the same while its count grows.
+   */
   readonly id: string;
   /** When the event happened. For repeated occurrences, the time of the first one. */
   readonly time: number;

@@ -13,7 +13,10 @@ export interface UsageEntry {
   readonly keys: number;
   /** Bytes of the keys and their current values, without history. */
   readonly bytes: number;
-  /** How the size has changed recently. `seconds` is the length of the measured period, at most an hour. Missing if no earlier size is known. */
+  /**
+   * How the size has changed recently. `seconds` is the length of the measured period, at most an hour.
+   * Missing if no earlier size is known.
+   */
   readonly growth?: { readonly keys: number; readonly bytes: number; readonly seconds: number } | undefined;
 }
 
@@ -21,7 +24,10 @@ export interface UsageEntry {
 export interface Usage {
   readonly revision: number;
   readonly total: UsageEntry;
-  /** The prefixes and keys directly below the prefix: up to 200, in key order. The first page also lists large entries from later pages: those with more than 1/32 of the total bytes. */
+  /**
+   * The prefixes and keys directly below the prefix: up to 200, in key order. The first page also lists large
+   * entries from later pages: those with more than 1/32 of the total bytes.
+   */
   readonly entries: readonly UsageEntry[];
   /** The key at which the next page begins. */
   readonly next?: string | undefined;
@@ -47,7 +53,10 @@ export const USAGE_ORDERS = {
   growth: ({ growth }: UsageEntry): number => growth?.bytes ?? 0,
 } as const;
 
-/** The usage tree lists the children of a prefix only if the prefix has at least this fraction of the total. Listing children takes a request, so this limits the requests to about ten per level. */
+/**
+ * The usage tree lists the children of a prefix only if the prefix has at least this fraction of the total.
+ * Listing children takes a request, so this limits the requests to about ten per level.
+ */
 const EXPANDED_FRACTION_MIN = 0.1;
 /**
  * Below the first level of the usage tree, a single key is shown only if it has at least this fraction of the

@@ -1,4 +1,7 @@
-/** The number of watchers of one application. An application is all NATS clients that connect with the same name. */
+/**
+ * The number of watchers of one application. An application is all NATS clients that connect with the same
+ * name.
+ */
 export interface NamedWatchers {
   readonly name: string;
   readonly watchers: number;

@@ -90,7 +90,8 @@ export function witnessProblem(members: readonly MemberOverview[]): Problem | un
   const unresponsiveClaimantNames = unresponsiveVoters
     .filter(({ id }) => claimantIds.includes(id))
     .map(({ name }) => name);
-  // Voters that have claimed the witness and don't respond block the cluster, but only if there is no leader. If there is a leader, the remaining voters are a majority and don't need the witness.
+  // Voters that have claimed the witness and don't respond block the cluster, but only if there is no leader.
+  // If there is a leader, the remaining voters are a majority and don't need the witness.
   if (unresponsiveClaimantNames.length > 0 && !hasLeader)
     return {
       subject: "witness",
@@ -109,7 +110,8 @@ function witnessRemedy(
   { hasLeader, hasUnresponsiveVoter }: Record<"hasLeader" | "hasUnresponsiveVoter", boolean>,
 ): string {
   const accessCheckAdvice = `Check that each voter can read and write at ${address}`;
-  // Only a leader can move the witness to another address. So without a leader, the advice doesn't suggest that.
+  // Only a leader can move the witness to another address. So without a leader, the advice doesn't suggest
+  // that.
   if (faults.length > 0 && !hasLeader)
     return `${accessCheckAdvice}, or start the other voters. If they and the object are lost, run \`quorate recover\`, but only once: a recovery deletes the object.`;
   const splitBrainHint =

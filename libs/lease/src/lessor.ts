@@ -16,7 +16,10 @@ export interface LessorOptions {
   readonly expiriesPerSecondMax: number;
 }
 
-/** The lessor's default options. `expiriesPerSecondMax` is the same as in etcd. `checkpointEveryMs` differs, because etcd writes no checkpoints by default. */
+/**
+ * The lessor's default options. `expiriesPerSecondMax` is the same as in etcd. `checkpointEveryMs` differs,
+ * because etcd writes no checkpoints by default.
+ */
 export const LESSOR_DEFAULTS = { checkpointEveryMs: 60_000, expiriesPerSecondMax: 750 } as const;
 
 /** A lease as the leader sees it. */
@@ -81,7 +84,9 @@ export class Lessor {
   }
 
   /**
-   * Makes this lessor the primary one, when its member has become leader. Every lease gets its full TTL, or the remaining time from its checkpoint. The election timeout is added, because no client could renew a lease while there was no leader. Takes O(n log n) time.
+   * Makes this lessor the primary one, when its member has become leader. Every lease gets its full TTL, or
+   * the remaining time from its checkpoint. The election timeout is added, because no client could renew a
+   * lease while there was no leader. Takes O(n log n) time.
    *
    * @param now When this leader could first accept renewals.
    */
@@ -162,7 +167,10 @@ export class Lessor {
     return expired;
   }
 
-  /** Puts an expired lease back on the expiry heap. Call this if `takeExpired` has returned a lease that then could not be ended. The lease is due again at once, unless it was renewed meanwhile. */
+  /**
+   * Puts an expired lease back on the expiry heap. Call this if `takeExpired` has returned a lease that then
+   * could not be ended. The lease is due again at once, unless it was renewed meanwhile.
+   */
   postpone(id: LeaseId): void {
     const lease = this.#leases.get(id);
     if (lease !== undefined) this.#armExpiryTimer(lease);
@@ -177,7 +185,9 @@ export class Lessor {
       if (lease === undefined) break;
       const remainingMs = lease.deadline - now;
       if (lease.checkpointAt <= now) {
-        // `takeCheckpoints` was called late, so the lease has too little time left to need a checkpoint. The lease's checkpoint timer is not armed again: it would be due at once, and this loop would never end.
+        // `takeCheckpoints` was called late, so the lease has too little time left to need a checkpoint. The
+        // lease's checkpoint timer is not armed again: it would be due at once, and this loop would never
+        // end.
         if (remainingMs <= checkpointEveryMs) continue;
         // Rounded up, so that the next leader never shortens the lease.
         dueCheckpoints.push({

@@ -1,4 +1,9 @@
-export { forceReplacesPeerUrls, membersToDial, urlsAfterRecovery, urlsToProbeForOtherClusters } from "./addresses";
+export {
+  forceReplacesPeerUrls,
+  membersToDial,
+  urlsAfterRecovery,
+  urlsToProbeForOtherClusters,
+} from "./addresses";
 export * from "./advice";
 export { areAllBackupsIgnored, initialMemberResponse } from "./bootstrap";
 export * from "./data-directory";

@@ -9,7 +9,11 @@ import {
   type Lineage,
 } from "./lineage";
 
-/** The grace period of `quorate recover --keep`, which chooses one side of a split brain. The losing side may take a while to learn of the decision. So the writes that it takes during this period count as given up too. Later writes count as a new split brain. */
+/**
+ * The grace period of `quorate recover --keep`, which chooses one side of a split brain. The losing side may
+ * take a while to learn of the decision. So the writes that it takes during this period count as given up
+ * too. Later writes count as a new split brain.
+ */
 export const KEEP_GRACE_MS = 60_000;
 
 /**
@@ -39,18 +43,25 @@ export function ancestorsAfterRecovery(
     ...otherClusters.map(toAncestor),
     ...inheritedAncestors,
   ];
-  // The ancestors of `otherClusters` are listed without their `fork` (the log entry at which a recovery branched off from them). Those forks may not apply to the new cluster: it may start from the backup of an earlier cluster, and so lack what later clusters added.
+  // The ancestors of `otherClusters` are listed without their `fork` (the log entry at which a recovery
+  // branched off from them). Those forks may not apply to the new cluster: it may start from the backup of an
+  // earlier cluster, and so lack what later clusters added.
   const ancestorsWithoutFork = otherClusters.flatMap(({ ancestors }) =>
     ancestors.map(({ clusterId, mark }) => ({ clusterId, mark, replacedAt })),
   );
   const ancestorsWithDuplicates = [...directAncestors, ...ancestorsWithoutFork];
   const distinctAncestors = ancestorsWithDuplicates.filter(
-    (ancestor, index) => ancestorsWithDuplicates.findIndex((other) => makesRedundant(other, ancestor)) === index,
+    (ancestor, index) =>
+      ancestorsWithDuplicates.findIndex((other) => makesRedundant(other, ancestor)) === index,
   );
   return limitAncestors(distinctAncestors);
 }
 
-/** Returns the ancestors (replaced clusters) that a cluster keeps after `--force-new-cluster`. The result no longer says that the cluster continues their logs, so their members can't join with their existing logs. The reason is that the forced member's log may end before the entry at which the recovery branched off. */
+/**
+ * Returns the ancestors (replaced clusters) that a cluster keeps after `--force-new-cluster`. The result no
+ * longer says that the cluster continues their logs, so their members can't join with their existing logs.
+ * The reason is that the forced member's log may end before the entry at which the recovery branched off.
+ */
 export function ancestorsAfterForce({ ancestors }: Lineage): Ancestor[] {
   return ancestors.map((ancestor) => ({
     clusterId: ancestor.clusterId,
@@ -85,7 +96,11 @@ export function withLossConfirmed(lineage: Lineage, otherSide: Ancestor, now: nu
   };
 }
 
-/** Whether a recovered cluster began with the data of the given ancestor (a cluster that it replaced). That is true for the first ancestor in its list. After several failovers in a row, it is also true for an older ancestor, if the clusters in between added no log entry. */
+/**
+ * Whether a recovered cluster began with the data of the given ancestor (a cluster that it replaced). That is
+ * true for the first ancestor in its list. After several failovers in a row, it is also true for an older
+ * ancestor, if the clusters in between added no log entry.
+ */
 export function isSourceOf({ ancestors: [source] }: Lineage, { clusterId, fork }: Ancestor): boolean {
   if (clusterId === source!.clusterId) return true;
   return (
@@ -96,7 +111,11 @@ export function isSourceOf({ ancestors: [source] }: Lineage, { clusterId, fork }
   );
 }
 
-/** Shortens the list of ancestors (replaced clusters) to `ANCESTORS_MAX`. The oldest ancestor whose branch point (`fork`) is known is always kept, because the `--cluster-id` flag of raft-nodes still names that cluster. */
+/**
+ * Shortens the list of ancestors (replaced clusters) to `ANCESTORS_MAX`. The oldest ancestor whose branch
+ * point (`fork`) is known is always kept, because the `--cluster-id` flag of raft-nodes still names that
+ * cluster.
+ */
 function limitAncestors(ancestors: readonly Ancestor[]): Ancestor[] {
   const oldestIndexWithFork = ancestors.findLastIndex(({ fork }) => fork !== undefined);
   const lastKeptIndex = Math.max(oldestIndexWithFork, ANCESTORS_MAX - 1);

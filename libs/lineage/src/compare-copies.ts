@@ -23,7 +23,10 @@ export interface Copy {
    * when it met the leader.
    */
   readonly hasOwnWrites?: boolean | undefined;
-  /** Tests whether the copy's log certainly lacks an entry. Set only if the copy's log is open for reading. If it is not set, comparisons use only the copy's last entry. */
+  /**
+   * Tests whether the copy's log certainly lacks an entry. Set only if the copy's log is open for reading. If
+   * it is not set, comparisons use only the copy's last entry.
+   */
   readonly lacksEntry?: (entry: LogEnd) => boolean;
 }
 
@@ -65,7 +68,11 @@ export function ancestorOfCopy({ lineage, last, committed }: Copy, other: Lineag
   );
 }
 
-/** Returns the ancestors (replaced clusters), with each `fork` clamped to `end`, the end of a member's log. A fork is the log entry at which a recovery branched off. Clamping is needed because a member can switch to the recovered cluster before it has received the log up to the fork. */
+/**
+ * Returns the ancestors (replaced clusters), with each `fork` clamped to `end`, the end of a member's log. A
+ * fork is the log entry at which a recovery branched off. Clamping is needed because a member can switch to
+ * the recovered cluster before it has received the log up to the fork.
+ */
 export function clampAncestorForks({ ancestors }: Lineage, end: Fork): readonly Ancestor[] {
   // Raft terms keep rising through recoveries that continue the log, but are reset by a restore. So only the
   // forks (branch points) since the last restore can be compared with `end`.
@@ -110,7 +117,10 @@ function lacksCommitted({ last, lacksEntry, changes }: Copy, { committed }: Copy
   return last.index < index || (index > 0 && term !== undefined && lacksEntry?.({ term, index }) === true);
 }
 
-/** Whether a copy of a replaced cluster has log entries beyond the fork: the entry at which the recovered cluster branched off. If the fork is unknown, the result is true. */
+/**
+ * Whether a copy of a replaced cluster has log entries beyond the fork: the entry at which the recovered
+ * cluster branched off. If the fork is unknown, the result is true.
+ */
 export function passesFork(
   { last, committed }: Pick<Copy, "last" | "committed">,
   { fork }: Pick<Ancestor, "fork">,

@@ -43,7 +43,10 @@ export interface Fork extends LogEnd {
 
 /** A cluster that `quorate recover` or a failover has replaced. */
 export interface Ancestor extends ClusterIdentity {
-  /** The last log entry that the replacing cluster has inherited from this replaced cluster. `undefined` if that entry was not recorded, or if the replacing cluster took its data from another cluster. */
+  /**
+   * The last log entry that the replacing cluster has inherited from this replaced cluster. `undefined` if
+   * that entry was not recorded, or if the replacing cluster took its data from another cluster.
+   */
   readonly fork?: Fork | undefined;
   /**
    * The time up to which the operator has accepted the loss of this cluster's writes, in milliseconds since 1970.
@@ -61,11 +64,17 @@ export interface Ancestor extends ClusterIdentity {
    * even without this flag, so check with {@link continuesLog}.
    */
   readonly isInPlace?: boolean | undefined;
-  /** The revision at which the replacing cluster began. If that cluster has replaced several clusters, only the one whose data it started with has this field. */
+  /**
+   * The revision at which the replacing cluster began. If that cluster has replaced several clusters, only
+   * the one whose data it started with has this field.
+   */
   readonly nextRevision?: number | undefined;
 }
 
-/** Identifies a recovery: by the cluster that it created, and by the time at which the operator confirmed it. A later `quorate recover --keep` confirms the same cluster again, and so yields a new `RecoveryId`. */
+/**
+ * Identifies a recovery: by the cluster that it created, and by the time at which the operator confirmed it.
+ * A later `quorate recover --keep` confirms the same cluster again, and so yields a new `RecoveryId`.
+ */
 export interface RecoveryId {
   /** The id of the cluster that the recovery created. */
   readonly clusterId: bigint;
@@ -83,9 +92,16 @@ export interface Origin extends ClusterIdentity {
   /** The last log index of the state that the new cluster began with. */
   readonly index: number;
   readonly revision: number;
-  /** Which branch of the original cluster's backups was restored. Each rollback of a cluster starts a new branch, so a branch is identified by the number of rollbacks before it (see `Branch` in libs/backup). `undefined` means the latest branch. */
+  /**
+   * Which branch of the original cluster's backups was restored. Each rollback of a cluster starts a new
+   * branch, so a branch is identified by the number of rollbacks before it (see `Branch` in libs/backup).
+   * `undefined` means the latest branch.
+   */
   readonly rollbacks?: number | undefined;
-  /** Set if the new cluster's revision was raised to a value derived from the wall clock. The new cluster then reuses none of the revision numbers that the original cluster assigned later. */
+  /**
+   * Set if the new cluster's revision was raised to a value derived from the wall clock. The new cluster then
+   * reuses none of the revision numbers that the original cluster assigned later.
+   */
   readonly hasJumped?: boolean | undefined;
 }
 
@@ -96,7 +112,10 @@ export interface Lineage extends ClusterIdentity {
    * list (the source).
    */
   readonly ancestors: readonly Ancestor[];
-  /** The recoveries that were meant to replace this cluster, but are void. A recovery becomes void if this cluster accepts writes after the operator has confirmed that recovery. */
+  /**
+   * The recoveries that were meant to replace this cluster, but are void. A recovery becomes void if this
+   * cluster accepts writes after the operator has confirmed that recovery.
+   */
   readonly outlived?: readonly RecoveryId[] | undefined;
   /**
    * The last log index of the backup or replica that this cluster began with. Set only after a restore or
@@ -110,7 +129,10 @@ export interface Lineage extends ClusterIdentity {
   readonly origin?: Origin | undefined;
 }
 
-/** A wildcard that matches every `mark` (the nonce in a cluster's identity). It stands in for the unknown nonce of a replaced cluster, for example if that cluster is known only from a backup without a nonce. */
+/**
+ * A wildcard that matches every `mark` (the nonce in a cluster's identity). It stands in for the unknown
+ * nonce of a replaced cluster, for example if that cluster is known only from a backup without a nonce.
+ */
 export const ANY_MARK = 0xffff_ffff;
 
 /**
@@ -124,9 +146,12 @@ export function isSameCluster(a: ClusterIdentity, b: ClusterIdentity): boolean {
 }
 
 /**
- * Finds a cluster among the clusters that `successor` has replaced. Returns `undefined` if `successor` hasn't replaced that cluster.
+ * Finds a cluster among the clusters that `successor` has replaced. Returns `undefined` if `successor` hasn't
+ * replaced that cluster.
  *
- * If the cluster has a `mark` (identity nonce), only an entry with the same nonce or the wildcard matches. An entry without a nonce must not match, because it may refer to an older cluster with the same id. Members would then wrongly join `successor`, and drop data that were restored on purpose.
+ * If the cluster has a `mark` (identity nonce), only an entry with the same nonce or the wildcard matches. An
+ * entry without a nonce must not match, because it may refer to an older cluster with the same id. Members
+ * would then wrongly join `successor`, and drop data that were restored on purpose.
  */
 export function findAncestor(
   successor: Pick<Lineage, "ancestors">,
@@ -198,9 +223,12 @@ export function precedesRecovery(
 }
 
 /**
- * Returns the log index after which a restore or recovery may have lost writes, or 0 if there is no such index.
+ * Returns the log index after which a restore or recovery may have lost writes, or 0 if there is no such
+ * index.
  *
- * A lease that was granted up to this index must not be renewed, because the lost writes may include the release of its lock. Older recoveries recorded no `nextRevision`. For those the result is 0, so their leases stay valid: the holders have relied on the leases ever since.
+ * A lease that was granted up to this index must not be renewed, because the lost writes may include the
+ * release of its lock. Older recoveries recorded no `nextRevision`. For those the result is 0, so their
+ * leases stay valid: the holders have relied on the leases ever since.
  */
 export function lossIndexOf({
   restoredIndex,

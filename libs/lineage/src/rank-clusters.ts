@@ -14,9 +14,13 @@ export function supersedes(lineage: Lineage, other: Lineage): boolean {
 }
 
 /**
- * Checks whether the cluster `successor` replaces the cluster `own`. If so, returns the entry for `own` in the successor's list of replaced clusters. Otherwise returns `undefined`.
+ * Checks whether the cluster `successor` replaces the cluster `own`. If so, returns the entry for `own` in
+ * the successor's list of replaced clusters. Otherwise returns `undefined`.
  *
- * Both clusters may come from recoveries of the same earlier cluster. They may then know nothing of each other, or each may list the other as replaced. In both cases the later recovery wins. If it doesn't list the earlier one, an entry with `replacedAt: 0` is made up: the operator has accepted the loss of none of the earlier one's writes.
+ * Both clusters may come from recoveries of the same earlier cluster. They may then know nothing of each
+ * other, or each may list the other as replaced. In both cases the later recovery wins. If it doesn't list
+ * the earlier one, an entry with `replacedAt: 0` is made up: the operator has accepted the loss of none of
+ * the earlier one's writes.
  */
 export function findReplacement(successor: Lineage, own: Lineage): Ancestor | undefined {
   const ownAsAncestor = findAncestor(successor, own);

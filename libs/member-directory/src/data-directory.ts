@@ -20,7 +20,11 @@ export function hasMemberData(options: DirectoryOptions): boolean {
   }
 }
 
-/** Returns the cluster name that is stored in the data directory, if the member has run before. Because the name is stored, a restart needs no `--initial-cluster-token`, and neither does the first start after a restore. */
+/**
+ * Returns the cluster name that is stored in the data directory, if the member has run before. Because the
+ * name is stored, a restart needs no `--initial-cluster-token`, and neither does the first start after a
+ * restore.
+ */
 export function storedCluster(options: DirectoryOptions): string | undefined {
   try {
     const storedIdentity = readStoredIdentity(options);

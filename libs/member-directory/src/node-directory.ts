@@ -47,7 +47,8 @@ function classifyContents(path: string, { membership, directoryId }: MemberRecor
       ? "other-files"
       : "empty";
   }
-  // A state database without a Raft log means that a takeover from etcd was interrupted. A takeover creates the log last, whereas a normal member creates its log before its state.
+  // A state database without a Raft log means that a takeover from etcd was interrupted. A takeover creates
+  // the log last, whereas a normal member creates its log before its state.
   if (pathExists("state") && !pathExists(LOG_DIRECTORY, "CURRENT")) return "half-taken-over";
   if (!pathExists(LOG_DIRECTORY)) return "empty";
   // A member whose log has a term above 0 may have voted, even if its lifecycle record doesn't say that it

@@ -92,7 +92,11 @@ export const MEMBER_RECORD_SCHEMA = z.object({
   retirement: z.discriminatedUnion("state", [NONE_STATE_SCHEMA, RETIRED_SCHEMA]),
   recovery: z.discriminatedUnion("state", [
     z.object({ state: z.enum(["none", "following"]) }),
-    z.object({ state: z.literal("applying"), order: IN_PLACE_INTENT_SCHEMA, next: z.enum(["none", "following"]) }),
+    z.object({
+      state: z.literal("applying"),
+      order: IN_PLACE_INTENT_SCHEMA,
+      next: z.enum(["none", "following"]),
+    }),
   ]),
   cancellation: z.discriminatedUnion("state", [
     z.object({ state: z.enum(["none", "ruled-out"]) }),

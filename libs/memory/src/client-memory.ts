@@ -4,7 +4,11 @@ import type { Logger } from "@quorate/telemetry";
 /** The names of a client and of its connection, to which memory is charged. */
 type MemoryOwner = readonly [string, string];
 
-/** A part of the memory limit is reserved for small clients, so that a client with very many watchers can't lock them out. `fraction` is the size of that part. A connection is small if it uses at most `ownFractionMax` of the limit. */
+/**
+ * A part of the memory limit is reserved for small clients, so that a client with very many watchers can't
+ * lock them out. `fraction` is the size of that part. A connection is small if it uses at most
+ * `ownFractionMax` of the limit.
+ */
 const SMALL_CLIENT_RESERVE = { fraction: 1 / 8, ownFractionMax: 1 / 64 };
 
 export interface ClientMemoryOptions {
@@ -21,7 +25,9 @@ export interface ClientMemoryOptions {
 export class ClientMemory {
   readonly #bytesByOwner = new Map<string, number>();
   #totalBytes = 0;
-  /** The memory reserved for watchers that the gateway has accepted, but that the fan-out hasn't counted yet. */
+  /**
+   * The memory reserved for watchers that the gateway has accepted, but that the fan-out hasn't counted yet.
+   */
   #pendingWatcherBytes = 0;
   #hasWarnedNearlyFull = false;
   /** The client connection that was looked up last, with its key in `#bytesByOwner` as `name`. */
@@ -89,7 +95,11 @@ export class ClientMemory {
   #warnIfNearlyFull(): void {
     const { advisedBytes } = this.options;
     if (this.#totalBytes < advisedBytes / 2) this.#hasWarnedNearlyFull = false;
-    if (this.#hasWarnedNearlyFull || this.#totalBytes <= advisedBytes * (1 - 2 * SMALL_CLIENT_RESERVE.fraction)) return;
+    if (
+      this.#hasWarnedNearlyFull ||
+      this.#totalBytes <= advisedBytes * (1 - 2 * SMALL_CLIENT_RESERVE.fraction)
+    )
+      return;
     this.#hasWarnedNearlyFull = true;
     this.logger?.warn(
       `watchers and streams take ${formatMebibytes(this.#totalBytes)} of the ${formatMebibytes(advisedBytes)} that the memory limit has for them`,

@@ -89,7 +89,10 @@ export class GcScheduler {
    */
   #lowestBytesSinceYoungGc: number;
   #lowestBytesSinceFullGc: number;
-  /** The earliest time for the next forced full collection. It limits the share of time spent in such collections. */
+  /**
+   * The earliest time for the next forced full collection. It limits the share of time spent in such
+   * collections.
+   */
   #nextFullGcAt = -Infinity;
   #lastRoutineGcAt: number;
   #idleSince: number;
@@ -198,7 +201,8 @@ export class GcScheduler {
     if (gcKind === "young") return;
     this.#lowestBytesSinceFullGc = this.#usedBytes;
     this.#lastRoutineGcAt = startedAt;
-    this.dependencies.hasFullGcRun(); // resets the probe, so that its next call doesn't report this forced collection
+    // Resets the probe, so that its next call doesn't report this forced collection.
+    this.dependencies.hasFullGcRun();
     if (gcKind === "shrink") this.#allocatedBytesSinceShrink = 0;
     this.#nextFullGcAt = startedAt + (clock.now() - startedAt) / FULL_GC_TIME_FRACTION_MAX;
   }

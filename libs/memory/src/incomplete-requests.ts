@@ -7,7 +7,10 @@ export const HEADERS_TIMEOUT_MS = 10_000;
 export interface IncompleteRequestsOptions {
   /** The limit on the total size of all incomplete requests. */
   readonly bytesMax: number;
-  /** The time within which a request must grow by {@link PROGRESS_BYTES}, in milliseconds. Otherwise it is refused. */
+  /**
+   * The time within which a request must grow by {@link PROGRESS_BYTES}, in milliseconds. Otherwise it is
+   * refused.
+   */
   readonly timeoutMs: number;
   /** The memory pressure monitor, which is notified of the request bytes that arrive. */
   readonly memory?: MemoryPressure;
@@ -17,7 +20,10 @@ export interface IncompleteRequestsOptions {
 export interface IncompleteRequest {
   /** The client's host. The value must not change while the request is tracked. */
   readonly host?: string | undefined;
-  /** Refuses the request, because it arrives too slowly ("too-late") or the memory limit is exceeded ("too-many"). The request must not be tracked again afterwards. */
+  /**
+   * Refuses the request, because it arrives too slowly ("too-late") or the memory limit is exceeded
+   * ("too-many"). The request must not be tracked again afterwards.
+   */
   giveUp(reason: "too-late" | "too-many"): void;
 }
 

@@ -52,7 +52,10 @@ export const RETRY_AFTER_MS = 1000;
  */
 export class LargeRequests {
   readonly #queue = new FairQueue<LargeRequest>();
-  /** The requests that wait for admission. Each has its place in the queue (`ticket`) and the time at which it began to wait. */
+  /**
+   * The requests that wait for admission. Each has its place in the queue (`ticket`) and the time at which it
+   * began to wait.
+   */
   readonly #waiting = new Map<
     LargeRequest,
     { readonly ticket: Ticket<LargeRequest>; readonly since: Instant }

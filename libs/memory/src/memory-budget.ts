@@ -9,7 +9,10 @@ const MIB = 1024 * KIB;
  */
 const BASELINE_BYTES = 176 * MIB;
 
-/** The budgets are computed as if the process had at least this much memory, even in a container that has less. */
+/**
+ * The budgets are computed as if the process had at least this much memory, even in a container that has
+ * less.
+ */
 const BUDGET_BASIS_BYTES_MIN = 256 * MIB;
 
 /** The peak memory usage of one lease. The peak occurs while a new leader loads the leases. */
@@ -23,7 +26,10 @@ export interface CacheBudget {
   /** The cache may hold this much even under memory pressure. */
   readonly bytesMin: number;
   readonly bytesMax: number;
-  /** The cache grows only while the process can allocate at least this many more bytes before memory pressure begins. */
+  /**
+   * The cache grows only while the process can allocate at least this many more bytes before memory pressure
+   * begins.
+   */
   readonly freeBytes: number;
 }
 
@@ -92,7 +98,10 @@ export interface MemoryBudget {
   readonly wholeResponseBytes: number;
   /** The maximum size of the events that are buffered for the client of one watch stream. */
   readonly watchStreamBytes: number;
-  /** The total size of the event buffers of all watch streams. The buffer of a new stream gets this size divided by the number of streams. */
+  /**
+   * The total size of the event buffers of all watch streams. The buffer of a new stream gets this size
+   * divided by the number of streams.
+   */
   readonly watchWindowsBytes: number;
   /** The buffered chunks of all running snapshot transfers and backups together. */
   readonly transferBytes: number;
@@ -112,7 +121,10 @@ export interface MemoryBudget {
   readonly youngBytes: number;
   /** How much garbage one thread may hold under memory pressure, buffers included. */
   readonly garbageBytes: number;
-  /** An idle thread shrinks its heap after this long. V8 then drops its optimized code too, which slows the next burst of requests by about 10%. */
+  /**
+   * An idle thread shrinks its heap after this long. V8 then drops its optimized code too, which slows the
+   * next burst of requests by about 10%.
+   */
   readonly shrinkAfterMs: number;
   /**
    * The mmap threshold of `malloc`: a freed block of this size returns to the system at once. Smaller ones
@@ -140,8 +152,8 @@ export interface MemoryBudget {
 /**
  * Divides the memory limit of a member into budgets. The memtables and the minimum cache sizes fill up under
  * any load, and together take less than half of the memory. The budgets for queues and responses are
- * overcommitted, because they are never all full at once. When the RSS reaches `pressureBytes`, backpressure keeps them
- * within the remaining memory. Above a limit of 2 GiB, only the caches grow.
+ * overcommitted, because they are never all full at once. When the RSS reaches `pressureBytes`, backpressure
+ * keeps them within the remaining memory. Above a limit of 2 GiB, only the caches grow.
  *
  * @param configuredLimit The value of `--memory-limit`.
  */

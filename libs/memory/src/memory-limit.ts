@@ -67,12 +67,22 @@ export function containerMemory(root = "/"): number {
   const cgroupFileText = readSystemFile(join(root, "proc/self/cgroup"));
   const cgroupV1Path = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(\/.*)$/m.exec(cgroupFileText)?.[1];
   const cgroupMountDir = join(root, "sys/fs/cgroup", cgroupV1Path === undefined ? "" : "memory");
-  const limitFileNames = cgroupV1Path === undefined ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"];
+  const limitFileNames =
+    cgroupV1Path === undefined ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"];
   let lowestLimit = Infinity;
-  // A container may see its own cgroup at the root of the mount. The path in /proc/self/cgroup is then the host's path, which doesn't exist in the container. The loop still finds the limit, because it walks up to the root.
-  for (let cgroupPath = cgroupV1Path ?? /^0::(\/.*)$/m.exec(cgroupFileText)?.[1] ?? "/"; ; cgroupPath = dirname(cgroupPath)) {
+  // A container may see its own cgroup at the root of the mount. The path in /proc/self/cgroup is then the
+  // host's path, which doesn't exist in the container. The loop still finds the limit, because it walks up to
+  // the root.
+  for (
+    let cgroupPath = cgroupV1Path ?? /^0::(\/.*)$/m.exec(cgroupFileText)?.[1] ?? "/";
+    ;
+    cgroupPath = dirname(cgroupPath)
+  ) {
     for (const file of limitFileNames)
-      lowestLimit = Math.min(lowestLimit, Number(readSystemFile(join(cgroupMountDir, cgroupPath, file))) || Infinity);
+      lowestLimit = Math.min(
+        lowestLimit,
+        Number(readSystemFile(join(cgroupMountDir, cgroupPath, file))) || Infinity,
+      );
     if (cgroupPath === "/") return lowestLimit;
   }
 }

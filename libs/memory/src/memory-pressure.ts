@@ -5,7 +5,9 @@ import type { MemoryBudget } from "./memory-budget";
 export interface MemoryPressure {
   /** True above the first threshold: the process collects garbage at once, and accepts little new work. */
   readonly isUnderPressure: boolean;
-  /** True above the second threshold: the process also disconnects the clients with the most unread responses. */
+  /**
+   * True above the second threshold: the process also disconnects the clients with the most unread responses.
+   */
   readonly isCritical: boolean;
   /**
    * Reports newly allocated bytes. After many of them the memory is measured again, because a burst can be
@@ -34,7 +36,10 @@ export interface PressureGaugeDependencies {
  */
 const TRIM_INTERVAL_MS = { growing: 30, steady: 1000 };
 
-/** Measures the memory pressure, by comparing the RSS with the budget. The allocator's free pages never count as pressure, because the gauge first returns them to the system ("trims" them). */
+/**
+ * Measures the memory pressure, by comparing the RSS with the budget. The allocator's free pages never count
+ * as pressure, because the gauge first returns them to the system ("trims" them).
+ */
 export class PressureGauge {
   /** How much more the process may allocate before it is under memory pressure. */
   headroomBytes = 0;

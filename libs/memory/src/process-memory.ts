@@ -120,7 +120,13 @@ export class ProcessMemory implements MemoryPressure {
     // Only the written pages of a buffer are resident, so the allocated bytes may exceed the resident bytes.
     const nativeBytes = Math.max(0, rssBytes - codeBytes - heapBytes);
     const residentBufferBytes = Math.min(allocatedBufferBytes, nativeBytes);
-    return { heaps: heapBytes, buffers: residentBufferBytes, databases: nativeBytes - residentBufferBytes, code: codeBytes, broker: this.#brokerRss() };
+    return {
+      heaps: heapBytes,
+      buffers: residentBufferBytes,
+      databases: nativeBytes - residentBufferBytes,
+      code: codeBytes,
+      broker: this.#brokerRss(),
+    };
   }
 
   #measure(): void {
@@ -156,7 +162,9 @@ export function processMemory(): ProcessMemory | undefined {
  * limit.
  */
 export function incompleteRequests(): IncompleteRequests {
-  return processMemoryInstance?.incomplete ?? new IncompleteRequests(INCOMPLETE_REQUEST_DEFAULTS, systemClock);
+  return (
+    processMemoryInstance?.incomplete ?? new IncompleteRequests(INCOMPLETE_REQUEST_DEFAULTS, systemClock)
+  );
 }
 
 /**

@@ -3,7 +3,10 @@ export const THREADS = ["main", "applier", "log-writer", "reader"] as const;
 
 export type ThreadName = (typeof THREADS)[number];
 
-/** The index of the number that holds the process's memory headroom. Before it come two numbers for each thread: heap bytes and buffer bytes. */
+/**
+ * The index of the number that holds the process's memory headroom. Before it come two numbers for each
+ * thread: heap bytes and buffer bytes.
+ */
 const HEADROOM_INDEX = 2 * THREADS.length;
 
 /**

@@ -20,7 +20,10 @@ const GC_OPTIONS = {
   shrink: { type: "major", flavor: "last-resort" },
 } as const;
 
-/** Makes the garbage budget and the shared statistics available to this thread and to all threads that start later. */
+/**
+ * Makes the garbage budget and the shared statistics available to this thread and to all threads that start
+ * later.
+ */
 export function shareBudget(
   { garbageBytes, shrinkAfterMs }: GcSchedulerOptions,
   stats: SharedMemoryStats,

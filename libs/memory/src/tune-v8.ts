@@ -19,9 +19,15 @@ const DELAY_MS_MAX = 2 ** 31 - 1;
 /**
  * Sets V8 flags that make full garbage collections rare in all threads.
  *
- * V8 also counts memory outside its heap, such as messages and rows. With a small heap, its defaults therefore run a full collection several times a second, which costs a seventh of the throughput. `--heap-growing-percent` lets the heap grow more between collections. `--external-memory-accounted-in-global-limit` counts the outside memory together with the heap, and not against a limit of its own. That gives ten concurrent clients 10% more throughput for lists of 5 MB. The remaining flags trade optimized code against memory, depending on the memory limit.
+ * V8 also counts memory outside its heap, such as messages and rows. With a small heap, its defaults
+ * therefore run a full collection several times a second, which costs a seventh of the throughput.
+ * `--heap-growing-percent` lets the heap grow more between collections.
+ * `--external-memory-accounted-in-global-limit` counts the outside memory together with the heap, and not
+ * against a limit of its own. That gives ten concurrent clients 10% more throughput for lists of 5 MB. The
+ * remaining flags trade optimized code against memory, depending on the memory limit.
  *
- * Call this function after the threads have started. With a changed flag, V8 refuses Node's precompiled modules and compiles them again.
+ * Call this function after the threads have started. With a changed flag, V8 refuses Node's precompiled
+ * modules and compiles them again.
  *
  * @param memoryLimit The value of `--memory-limit`.
  */

@@ -18,7 +18,10 @@ export interface ConfigurationProblem {
   readonly isTransient?: boolean;
 }
 
-/** Describes an invalid combination of options. It is either the error message alone, or an object with the message in `allowed` and the flag `isTransient`. */
+/**
+ * Describes an invalid combination of options. It is either the error message alone, or an object with the
+ * message in `allowed` and the flag `isTransient`.
+ */
 export type BrokenRule = string | Pick<ConfigurationProblem, "allowed" | "isTransient">;
 
 /** A process was started with invalid options. The message lists all problems, one per line. */

@@ -11,7 +11,10 @@ import {
 
 /** The definition of one option, which a command-line flag or an environment variable sets. */
 export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
-  /** Checks and converts the option's text value. See `schemas.ts`. With `z.boolean()`, the option is a switch: a flag that needs no value. */
+  /**
+   * Checks and converts the option's text value. See `schemas.ts`. With `z.boolean()`, the option is a
+   * switch: a flag that needs no value.
+   */
   readonly schema: Schema;
   /**
    * One line for the help text and the reference manual. It states the option's purpose and, for a limit,
@@ -41,7 +44,10 @@ export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
   readonly preset?: string;
   /** If true, the value never appears in errors or in the help text. */
   readonly secret?: boolean;
-  /** True if the value may contain a password, as a URL may. An invalid value is then left out of error messages altogether, because it can't be parsed to hide only the password. */
+  /**
+   * True if the value may contain a password, as a URL may. An invalid value is then left out of error
+   * messages altogether, because it can't be parsed to hide only the password.
+   */
   readonly mayHoldPassword?: boolean;
 }
 
@@ -106,7 +112,9 @@ export type OptionsParser<D extends OptionDefinitions> = Parser<Readonly<Options
 export function defineOptions<const D extends OptionDefinitions>(
   program: ProgramDefinition<D>,
 ): OptionsParser<D> {
-  const resolvedOptions = Object.entries(program.options).map(([name, option]) => resolveOption(name, option));
+  const resolvedOptions = Object.entries(program.options).map(([name, option]) =>
+    resolveOption(name, option),
+  );
   const parse = (argv: readonly string[], env: Environment): OptionsOf<D> => {
     const flagValues = readFlags(program, resolvedOptions, argv);
     const problems: ConfigurationProblem[] = [];
@@ -131,7 +139,9 @@ export function defineOptions<const D extends OptionDefinitions>(
     }
     return options;
   };
-  const envVariableNames = resolvedOptions.flatMap((setting) => [setting, ...setting.aliases].map(({ env }) => env));
+  const envVariableNames = resolvedOptions.flatMap((setting) =>
+    [setting, ...setting.aliases].map(({ env }) => env),
+  );
   return Object.assign(parse, { variables: envVariableNames });
 }
 
@@ -175,7 +185,10 @@ interface RawValue {
   readonly source: string;
   /** `undefined` if neither a value nor a default exists. */
   readonly value: unknown;
-  /** The schema that parses the value: that of the option, or that of the alias under which the value was given. */
+  /**
+   * The schema that parses the value: that of the option, or that of the alias under which the value was
+   * given.
+   */
   readonly schema: z.ZodType;
 }
 
@@ -304,7 +317,11 @@ function findRawValue(
     // An empty variable counts as unset, because Compose files and manifests leave an option out that way.
     if (value !== undefined && value !== "") return { source, value, schema };
   }
-  return { source: `--${resolvedOption.flag} or ${resolvedOption.env}`, value: option.default, schema: option.schema };
+  return {
+    source: `--${resolvedOption.flag} or ${resolvedOption.env}`,
+    value: option.default,
+    schema: option.schema,
+  };
 }
 
 /** The values that etcd accepts for a boolean flag, plus "on" and "off". */

@@ -17,8 +17,8 @@ const REASONS_BY_ERROR_CODE: Readonly<Record<string, string>> = {
 /**
  * Explains a file system error in plain words.
  *
- * @param createdPath The path that should have been created, if any. It is used to find the real cause, because Node reports `ENOENT` for a directory
- *   that it can't create.
+ * @param createdPath The path that should have been created, if any. It is used to find the real cause,
+ *   because Node reports `ENOENT` for a directory that it can't create.
  */
 export function describeFileError(error: unknown, createdPath?: string): string {
   const { code = "" } = asError(error) as NodeJS.ErrnoException;

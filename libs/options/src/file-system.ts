@@ -61,7 +61,11 @@ export function inspectFileSystem(dataDir: string): FileSystem {
   while (!existsSync(path) && dirname(path) !== path) path = dirname(path);
   const { type, bavail, bsize } = statfsSync(path);
   const magicNumber = type >>> 0;
-  return { kind: FILE_SYSTEM_TYPES.get(magicNumber) ?? `0x${magicNumber.toString(16)}`, freeBytes: bavail * bsize, path };
+  return {
+    kind: FILE_SYSTEM_TYPES.get(magicNumber) ?? `0x${magicNumber.toString(16)}`,
+    freeBytes: bavail * bsize,
+    path,
+  };
 }
 
 /**

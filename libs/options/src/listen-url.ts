@@ -34,12 +34,18 @@ export function parseListenUrl(url: string): ListenAddress {
   };
 }
 
-/** Returns the URL without the zone id (such as `%eth0`) of a link-local IPv6 address. The `URL` class refuses a zone id, and certificates don't contain one. */
+/**
+ * Returns the URL without the zone id (such as `%eth0`) of a link-local IPv6 address. The `URL` class refuses
+ * a zone id, and certificates don't contain one.
+ */
 export function withoutZone(url: string): string {
   return url.replace(IPV6_ZONE_PATTERN, "");
 }
 
-/** Returns the URL with `separator` before the zone id (the network interface) of a link-local IPv6 address. A plain address uses `%` there, and a strict URL uses `%25`. */
+/**
+ * Returns the URL with `separator` before the zone id (the network interface) of a link-local IPv6 address. A
+ * plain address uses `%` there, and a strict URL uses `%25`.
+ */
 export function withZoneSeparator(url: string, separator: "%" | "%25"): string {
   return url.replace(IPV6_ZONE_PATTERN, `${separator}$1`);
 }

@@ -6,7 +6,10 @@ import { LOG_OPTIONS } from "./log-options";
 import { checkTlsSettings, PROBE_TLS_SETTINGS, type TlsSettings } from "./tls-settings";
 import { brokerAddress, integer, listOf, matching, text } from "./schemas";
 
-/** The options with which a process logs in to the brokers. As an alternative, a broker's URL can contain a user and a password. */
+/**
+ * The options with which a process logs in to the brokers. As an alternative, a broker's URL can contain a
+ * user and a password.
+ */
 export const BROKER_OPTIONS = {
   brokerCredentials: {
     schema: text().optional(),
@@ -67,7 +70,9 @@ export const PROBE_OPTIONS = {
   ...PROBE_TLS_SETTINGS,
 } as const;
 
-/** The default values of {@link PROBE_OPTIONS}, with which a service serves no health probes and no metrics. */
+/**
+ * The default values of {@link PROBE_OPTIONS}, with which a service serves no health probes and no metrics.
+ */
 export const NO_PROBES = Object.fromEntries(
   Object.entries<OptionDefinition>(PROBE_OPTIONS).map(([name, option]) => [name, option.default]),
 ) as OptionsOf<typeof PROBE_OPTIONS>;

@@ -1,6 +1,9 @@
 import type { Environment } from "./define-options";
 
-/** The environment variables that the CLI's client commands and the Docker image's health check read. They don't count as unknown, because these programs often run in the environment of a member or a service. */
+/**
+ * The environment variables that the CLI's client commands and the Docker image's health check read. They
+ * don't count as unknown, because these programs often run in the environment of a member or a service.
+ */
 const CLI_VARIABLES = [
   "QUORATE_ADMIN_DIR",
   "QUORATE_CLUSTER",
@@ -21,7 +24,11 @@ export function unknownVariables(env: Environment, knownNames: readonly string[]
   );
 }
 
-/** Returns a warning that lists the unknown environment variables, if there are any. Unknown variables are not an error, for two reasons. Several programs can share an environment. And Kubernetes sets `QUORATE_*` or `ETCD_*` variables for a Service named quorate or etcd. */
+/**
+ * Returns a warning that lists the unknown environment variables, if there are any. Unknown variables are not
+ * an error, for two reasons. Several programs can share an environment. And Kubernetes sets `QUORATE_*` or
+ * `ETCD_*` variables for a Service named quorate or etcd.
+ */
 export function variableWarnings(unknownNames: readonly string[]): string[] {
   if (unknownNames.length === 0) return [];
   return [

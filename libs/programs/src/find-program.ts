@@ -1,7 +1,10 @@
 import { accessSync, constants } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 
-/** The directories that are searched for programs after the PATH. Debian, for example, installs servers in directories that are not in the PATH of an ordinary user. */
+/**
+ * The directories that are searched for programs after the PATH. Debian, for example, installs servers in
+ * directories that are not in the PATH of an ordinary user.
+ */
 const SERVER_DIRECTORIES = ["/usr/sbin", "/usr/local/sbin", "/opt/homebrew/bin"];
 
 export function pathDirectories(path = process.env.PATH ?? ""): string[] {

@@ -3,9 +3,16 @@ import { createSocket } from "node:dgram";
 import { createServer, connect, type AddressInfo } from "node:net";
 
 const LOOPBACK = "127.0.0.1";
-/** The range from which `reserve` picks random ports. It gives up after `missesMax` ports that were taken. The range lies below the ephemeral ports, so that no outgoing connection takes a chosen port before its server listens. */
+/**
+ * The range from which `reserve` picks random ports. It gives up after `missesMax` ports that were taken. The
+ * range lies below the ephemeral ports, so that no outgoing connection takes a chosen port before its server
+ * listens.
+ */
 const RESERVED_RANGE = { lowest: 10_000, highest: 32_000, missesMax: 1000 };
-/** The range from which `choose` picks up to `tries` random ports if all preferred ports are taken. The range lies above Linux's ephemeral ports, and away from the ports that people usually give their servers. */
+/**
+ * The range from which `choose` picks up to `tries` random ports if all preferred ports are taken. The range
+ * lies above Linux's ephemeral ports, and away from the ports that people usually give their servers.
+ */
 const FALLBACK_RANGE = { lowest: 61_000, highest: 65_536, tries: 20 };
 
 /**

@@ -32,7 +32,10 @@ export async function processActivity(pid: number): Promise<ProcessActivity | un
   }
 }
 
-/** Reads a `stat` file of `/proc`, and returns the fields that follow the program's name. The name is cut off first, because it may contain spaces. */
+/**
+ * Reads a `stat` file of `/proc`, and returns the fields that follow the program's name. The name is cut off
+ * first, because it may contain spaces.
+ */
 async function readStatFields(directory: string): Promise<string[]> {
   const text = await readFile(`${directory}/stat`, "latin1");
   return text.slice(text.lastIndexOf(")") + 2).split(" ");

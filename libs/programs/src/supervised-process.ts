@@ -19,9 +19,11 @@ export interface LaunchOptions {
   /** Lets this process exit while the child still runs. */
   readonly isBackground?: boolean;
   /**
-   * Runs the program under a guard: a wrapper shell that notices when this parent process exits or is killed. The guard then sends `signal` to the program, and deletes `directory`. The reported `pid` is the shell's.
+   * Runs the program under a guard: a wrapper shell that notices when this parent process exits or is killed.
+   * The guard then sends `signal` to the program, and deletes `directory`. The reported `pid` is the shell's.
    *
-   * Without a guard, the program is killed when the parent exits normally, but survives if the parent is killed.
+   * Without a guard, the program is killed when the parent exits normally, but survives if the parent is
+   * killed.
    */
   readonly guard?: { readonly signal: "INT" | "KILL"; readonly directory?: string };
 }
@@ -66,13 +68,19 @@ const GUARD_SCRIPT =
 /** How long the guard (the wrapper shell) gets to forward a signal to the program, in milliseconds. */
 const GUARD_TIMEOUT_MS = 1000;
 
-/** Runs a program as a child of this process. After an unexpected exit, the `exited` hook decides whether and when it is restarted. */
+/**
+ * Runs a program as a child of this process. After an unexpected exit, the `exited` hook decides whether and
+ * when it is restarted.
+ */
 export class SupervisedProcess {
   #child: ChildProcess | undefined;
   #exitPromise: Promise<void> = Promise.resolve();
   #status: ProcessStatus = "killed";
   #restartTimer: Timer | undefined;
-  /** True if `start` was called while the child was being stopped, but had not exited yet. The child is started again after its exit. */
+  /**
+   * True if `start` was called while the child was being stopped, but had not exited yet. The child is
+   * started again after its exit.
+   */
   #isStartPending = false;
 
   constructor(private readonly supervision: SupervisionHooks) {}
@@ -94,7 +102,8 @@ export class SupervisedProcess {
     const child = spawnChild(this.supervision.launch());
     this.#child = child;
     let spawnErrorMessage: string | undefined;
-    child.on("error", (error) => (spawnErrorMessage ??= error.message)); // a "close" event follows, and handles the exit
+    // A "close" event follows, and handles the exit.
+    child.on("error", (error) => (spawnErrorMessage ??= error.message));
     this.#exitPromise = new Promise((resolve) => {
       child.once("close", (code, signal) => {
         resolve();

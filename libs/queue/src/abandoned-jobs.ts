@@ -19,7 +19,10 @@ export interface SearchedIds {
   readonly from?: string;
   /** The exclusive end of the range. */
   readonly to?: string | undefined;
-  /** True if the keys of another queue lie within this queue's key range. For example, the queue `app/jobs` is nested in `app`. See `QueueLayout.nested`. */
+  /**
+   * True if the keys of another queue lie within this queue's key range. For example, the queue `app/jobs` is
+   * nested in `app`. See `QueueLayout.nested`.
+   */
   readonly hasNested: boolean;
 }
 
@@ -34,7 +37,10 @@ export function findAbandonedJobs(
 ): AsyncGenerator<readonly StoredKey[], void> {
   const idOffset = encodeUtf8(layout.of("jobs")).length;
 
-  async function* searchIdRange(start: Uint8Array, end?: Uint8Array): AsyncGenerator<readonly StoredKey[], void> {
+  async function* searchIdRange(
+    start: Uint8Array,
+    end?: Uint8Array,
+  ): AsyncGenerator<readonly StoredKey[], void> {
     const ranges = COUNTED_KEY_PARTS.map((part): KeyRange => {
       const wholePartRange = layout.all(part);
       return {

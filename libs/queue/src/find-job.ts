@@ -47,7 +47,10 @@ export class JobFinder {
       ?.keyText;
   }
 
-  /** Finds the full stored id (`GENERATED~CHOSEN`) of a job, given only its generated part. An operator may know only that part, because by default tracing spans omit the caller-chosen part. */
+  /**
+   * Finds the full stored id (`GENERATED~CHOSEN`) of a job, given only its generated part. An operator may
+   * know only that part, because by default tracing spans omit the caller-chosen part.
+   */
   async #findByGeneratedId(generatedId: string): Promise<string | undefined> {
     const { layout, store } = this;
     const parts = ["jobs", "dead"] as const;

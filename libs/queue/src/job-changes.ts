@@ -33,7 +33,10 @@ export class JobChanges {
     deleteAll(tx, [...JOB_PARTS.map((part) => job[part]), job.delayed]);
     const nameKeyText = layout.nameOf(job.id);
     if (nameKeyText === undefined) return true;
-    const [nameKey, idKey] = await Promise.all([tx.get(nameKeyText), tx.get(layout.of("ids", toPublicId(job.id)))]);
+    const [nameKey, idKey] = await Promise.all([
+      tx.get(nameKeyText),
+      tx.get(layout.of("ids", toPublicId(job.id))),
+    ]);
     if (nameKey !== undefined && nameKey.text !== job.id) return true;
     const previousJobId = job.jobs && parseExcused(job.jobs, job.excused).after;
     if (previousJobId !== undefined && (await tx.get(layout.of("jobs", previousJobId))) !== undefined)
@@ -60,7 +63,8 @@ export class JobChanges {
     if (dead === undefined) return false;
     const nameKeyText = this.layout.nameOf(id);
     // If a newer live job has the same caller-chosen id, the key in `names` must keep pointing to that job.
-    if (nameKeyText !== undefined && !(await this.leadsToLiveJob(tx, await tx.get(nameKeyText)))) tx.put(nameKeyText, id);
+    if (nameKeyText !== undefined && !(await this.leadsToLiveJob(tx, await tx.get(nameKeyText))))
+      tx.put(nameKeyText, id);
     deleteAll(tx, [dead, causes, excused]);
     if (!hasPayloadCopy(job)) tx.put(this.layout.of("jobs", id), dead.value);
     const storedTraceparent = parseCause(dead, causes)?.traceparent;

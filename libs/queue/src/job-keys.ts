@@ -14,7 +14,10 @@ export interface Cause {
   readonly stack?: string | undefined;
   readonly time: string;
   readonly attempts: number;
-  /** The job's excused takes: deliveries that don't count as attempts. Set if the job has run out of attempts. A worker that was cut off by a partition may still excuse one more take, and that revives the job. */
+  /**
+   * The job's excused takes: deliveries that don't count as attempts. Set if the job has run out of attempts.
+   * A worker that was cut off by a partition may still excuse one more take, and that revives the job.
+   */
   readonly excused?: Excused;
   /** The trace context of the `add` call that created the job. */
   readonly traceparent?: string | undefined;
@@ -25,7 +28,11 @@ export interface Cause {
  * count as an attempt, because it ended through no fault of the job.
  */
 export interface Excused {
-  /** The number of excused takes (deliveries that don't count as attempts). Attempts are computed from the version of the job's key, minus this number. Recreating the key resets its version, so this number is then negative, to keep the earlier attempts counted. */
+  /**
+   * The number of excused takes (deliveries that don't count as attempts). Attempts are computed from the
+   * version of the job's key, minus this number. Recreating the key resets its version, so this number is
+   * then negative, to keep the earlier attempts counted.
+   */
   readonly takes: number;
   /** The revisions of the most recent excused takes, so that no take is excused twice. */
   readonly revisions: readonly number[];
@@ -42,7 +49,11 @@ export interface Excused {
   readonly after?: string | undefined;
 }
 
-/** Returns whether a job has the same payload in both `jobs` and `dead`. A large payload is moved in two transactions, and exists twice between them. The bytes are compared, because another producer may have added a different job under a dead job's id. */
+/**
+ * Returns whether a job has the same payload in both `jobs` and `dead`. A large payload is moved in two
+ * transactions, and exists twice between them. The bytes are compared, because another producer may have
+ * added a different job under a dead job's id.
+ */
 export function hasPayloadCopy({ jobs, dead }: JobKeys): boolean {
   if (jobs === undefined || jobs.value.length !== dead?.value.length) return false;
   return jobs.value.every((byte, index) => byte === dead.value[index]);

@@ -94,7 +94,9 @@ export async function readPage(
   const lastJobRead = listedJobs[jobsRead - 1];
   return {
     jobs,
-    ...(jobsRead < listedJobs.length && { next: encodeCursor(state, lastJobRead!.position ?? lastJobRead!.id) }),
+    ...(jobsRead < listedJobs.length && {
+      next: encodeCursor(state, lastJobRead!.position ?? lastJobRead!.id),
+    }),
   };
 }
 

@@ -1,4 +1,7 @@
-// A cursor tells where the next page of a job list begins. Its core is a position: the sort key of the last job shown. People copy cursors by hand, and any text would be a valid position. So a cursor also contains the job state and the length of the position. Otherwise a truncated or wrong cursor could look like the end of the list.
+// A cursor tells where the next page of a job list begins. Its core is a position: the sort key of the last
+// job shown. People copy cursors by hand, and any text would be a valid position. So a cursor also contains
+// the job state and the length of the position. Otherwise a truncated or wrong cursor could look like the end
+// of the list.
 import type { JobState } from "./job-record";
 
 /** Returns the cursor for the page that starts after `position`. */

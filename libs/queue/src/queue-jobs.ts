@@ -100,7 +100,9 @@ export class QueueJobs {
     }
     const uniqueId = layout.idOf("dead", deadKey)!;
     if (!(await store.copy(deadKey, layout.of("jobs", uniqueId)))) return false;
-    // To workers, the copied payload looks like a job that a dead worker has abandoned, so they requeue it. The retry therefore completes even if the next transaction fails. A worker may also requeue the job before that transaction runs.
+    // To workers, the copied payload looks like a job that a dead worker has abandoned, so they requeue it.
+    // The retry therefore completes even if the next transaction fails. A worker may also requeue the job
+    // before that transaction runs.
     await this.#changeJob(
       uniqueId,
       "newest",

@@ -36,7 +36,11 @@ export const PARTS = [
 ] as const;
 export type Part = (typeof PARTS)[number];
 
-/** The key that marks a queue as paused is the queue's name plus this suffix. The key is under `names/`, because any other new key of a queue `app/jobs` would look like a job to the workers of a queue `app`. It can't collide with the caller-chosen ids under `names/`, because slashes in those ids are escaped. */
+/**
+ * The key that marks a queue as paused is the queue's name plus this suffix. The key is under `names/`,
+ * because any other new key of a queue `app/jobs` would look like a job to the workers of a queue `app`. It
+ * can't collide with the caller-chosen ids under `names/`, because slashes in those ids are escaped.
+ */
 export const PAUSE_SUFFIX = "/names/queue/paused";
 
 /** A string that sorts after all ids that begin with a digit. */

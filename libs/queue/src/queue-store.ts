@@ -74,5 +74,8 @@ export interface QueueStore {
   copy(from: StoredKey, to: string): Promise<boolean>;
 }
 
-/** Reads key ranges. Depending on the implementation, all calls read at one pinned revision, or each call reads at the current revision. */
+/**
+ * Reads key ranges. Depending on the implementation, all calls read at one pinned revision, or each call
+ * reads at the current revision.
+ */
 export type ReadRanges = (reads: readonly Read[]) => Promise<readonly Found[]>;

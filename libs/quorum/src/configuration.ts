@@ -39,7 +39,10 @@ export function membersOf<Id>(configuration: Configuration<Id>): Id[] {
 /** Returns the role of one of the configuration's members. */
 export function roleIn<Id>({ learners }: Pick<Configuration<Id>, "learners">, member: Id): MemberRole {
   const isListedByRole: Omit<ByRole<boolean>, "voter"> = { learner: learners.includes(member) };
-  return (Object.keys(isListedByRole) as (keyof typeof isListedByRole)[]).find((role) => isListedByRole[role]) ?? "voter";
+  return (
+    (Object.keys(isListedByRole) as (keyof typeof isListedByRole)[]).find((role) => isListedByRole[role]) ??
+    "voter"
+  );
 }
 
 /**

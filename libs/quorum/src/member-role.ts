@@ -1,7 +1,9 @@
 /**
- * A member's role in its cluster's configuration. A learner gets the log, but counts for no majority (thesis §4.2.1).
+ * A member's role in its cluster's configuration. A learner gets the log, but counts for no majority (thesis
+ * §4.2.1).
  *
- * Don't compare a role with a string. Call {@link hasVote}, or use a {@link ByRole} table. Then the compiler finds every place that needs a change when a role is added.
+ * Don't compare a role with a string. Call {@link hasVote}, or use a {@link ByRole} table. Then the compiler
+ * finds every place that needs a change when a role is added.
  */
 export type MemberRole = "voter" | "learner";
 

@@ -14,7 +14,11 @@ export type Claims<Id> = ReadonlyMap<string, readonly Id[]>;
 
 export type VoteResult = "won" | "lost" | "pending";
 
-/** Returns the greatest value that a quorum has reached. If the values are match indexes, the result is the index that may be committed. If they are acknowledged heartbeat rounds, it is the last confirmed round. It takes O(n^2) for n voters, which is cheap for so few voters and avoids sorting. */
+/**
+ * Returns the greatest value that a quorum has reached. If the values are match indexes, the result is the
+ * index that may be committed. If they are acknowledged heartbeat rounds, it is the last confirmed round. It
+ * takes O(n^2) for n voters, which is cheap for so few voters and avoids sorting.
+ */
 export function quorumValue<Id>(
   configuration: VoterSets<Id>,
   valueOf: (member: Id) => number,
@@ -76,7 +80,10 @@ export function couldBeQuorum<Id>(
   );
 }
 
-/** Whether every possible quorum contains at least one member that `isIncluded` selects. This must hold in each voter set, and for any half of the voters that might claim the witness. */
+/**
+ * Whether every possible quorum contains at least one member that `isIncluded` selects. This must hold in
+ * each voter set, and for any half of the voters that might claim the witness.
+ */
 export function intersectsEveryQuorum<Id>(
   configuration: VoterSets<Id>,
   isIncluded: (member: Id) => boolean,

@@ -8,7 +8,10 @@
  */
 export type Standing = "joining" | "spare" | "standby";
 
-/** Messages and status reports mark a standby with this flag, instead of a {@link Standing}. When a member describes itself, the flag means that it was started with `--standby`. */
+/**
+ * Messages and status reports mark a standby with this flag, instead of a {@link Standing}. When a member
+ * describes itself, the flag means that it was started with `--standby`.
+ */
 export interface StandbyFlag {
   readonly isStandby?: boolean | undefined;
 }

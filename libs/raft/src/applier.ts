@@ -73,7 +73,11 @@ export class Applier {
     return { kind: "apply", entries };
   }
 
-  /** Pauses applying, because the state machine can't apply the entry after `applied`. Later entries are still dispatched, but only for reading: one of them may decide what happens to the blocked entry. No entry is applied before `unpause`. */
+  /**
+   * Pauses applying, because the state machine can't apply the entry after `applied`. Later entries are still
+   * dispatched, but only for reading: one of them may decide what happens to the blocked entry. No entry is
+   * applied before `unpause`.
+   */
   pause(): void {
     this.#isPaused = true;
     this.#outstandingBatches.drain();

@@ -91,13 +91,21 @@ export type RaftEffect =
       /** Leader only: an entry of its own term is committed, so reads and lease expiry may begin. */
       readonly established: boolean;
     }
-  /** A message from the leader shows that this member's log has lost an entry that it once acknowledged. The member enters repair mode, in which it doesn't campaign until the entry is back. Store `lost`, and pass it as `repairUntil` at the next start. */
+  /**
+   * A message from the leader shows that this member's log has lost an entry that it once acknowledged. The
+   * member enters repair mode, in which it doesn't campaign until the entry is back. Store `lost`, and pass
+   * it as `repairUntil` at the next start.
+   */
   | { readonly kind: "loss-noticed"; readonly lost: EntryId }
   /**
    * Repair mode has ended: the durable log is again at least as up-to-date as it was before it lost entries.
    */
   | { readonly kind: "repaired"; readonly last: EntryId }
-  /** Read the witness object with the key `object`, and report `witness-answered`. `claim`, if given, lists the half of the voters that wants to claim the object. If the object is unclaimed, first store that list in it, with an atomic and durable compare-and-swap. Never create the object. */
+  /**
+   * Read the witness object with the key `object`, and report `witness-answered`. `claim`, if given, lists
+   * the half of the voters that wants to claim the object. If the object is unclaimed, first store that list
+   * in it, with an atomic and durable compare-and-swap. Never create the object.
+   */
   | { readonly kind: "ask-witness"; readonly object: string; readonly claim?: readonly MemberId[] }
   /** The response to `transfer-leadership`. */
   | { readonly kind: "transfer-ended"; readonly id: number; readonly outcome: TransferOutcome };

@@ -56,7 +56,12 @@ export type RaftInput =
    * required if a configuration entry was applied, even one that changed nothing.
    */
   | { readonly kind: "applied"; readonly index: LogIndex; readonly configuration?: Configuration }
-  /** The state machine can't apply the entry after the applied index. The core still dispatches later entries, which the shell (the I/O layer) reads but doesn't apply. The shell repeats this input whenever it has read further. After `apply-resumed` the core dispatches those entries again. `changes` is the number of voter changes between the applied index and `readUpTo`. */
+  /**
+   * The state machine can't apply the entry after the applied index. The core still dispatches later entries,
+   * which the shell (the I/O layer) reads but doesn't apply. The shell repeats this input whenever it has
+   * read further. After `apply-resumed` the core dispatches those entries again. `changes` is the number of
+   * voter changes between the applied index and `readUpTo`.
+   */
   | { readonly kind: "apply-paused"; readonly readUpTo: LogIndex; readonly changes: number }
   | { readonly kind: "apply-resumed" }
   /**
@@ -126,7 +131,12 @@ export type RaftInput =
   | { readonly kind: "member-stops"; readonly member: MemberId }
   /** The transport lost the connection to a member and dropped messages to it. */
   | { readonly kind: "unreachable"; readonly member: MemberId }
-  /** The shell (the I/O layer) knows that the leader of this term is gone. The member stays in the term, but stops following that leader, and is free to vote for another. The input is ignored unless the member follows exactly this leader. If the shell is wrong, the leader's next message makes the member follow again. An election still needs a majority of members that have given up the leader. */
+  /**
+   * The shell (the I/O layer) knows that the leader of this term is gone. The member stays in the term, but
+   * stops following that leader, and is free to vote for another. The input is ignored unless the member
+   * follows exactly this leader. If the shell is wrong, the leader's next message makes the member follow
+   * again. An election still needs a majority of members that have given up the leader.
+   */
   | { readonly kind: "leader-lost"; readonly leader: MemberId; readonly term: Term }
   /**
    * Start a pre-vote now (or repeat it) instead of waiting for the election timeout. Ignored if the term has

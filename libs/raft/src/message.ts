@@ -66,7 +66,9 @@ export type Message =
 /**
  * The last entry that the sender knows to be committed. Members of older versions send `undefined`.
  *
- * The receiver may hold this entry without knowing that it is committed. It may then not have applied an earlier membership change. With its outdated configuration it would ask the wrong members for votes. It could also refuse its vote to a candidate with the current configuration.
+ * The receiver may hold this entry without knowing that it is committed. It may then not have applied an
+ * earlier membership change. With its outdated configuration it would ask the wrong members for votes. It
+ * could also refuse its vote to a candidate with the current configuration.
  */
 export type CommittedHint = EntryId | undefined;
 

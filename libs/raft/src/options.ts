@@ -1,7 +1,10 @@
 import { invariant } from "@quorate/base";
 import type { MemberId } from "./types";
 
-/** Limits and times of one member. All times are in ticks; the shell (the I/O layer) decides how long a tick is. */
+/**
+ * Limits and times of one member. All times are in ticks; the shell (the I/O layer) decides how long a tick
+ * is.
+ */
 export interface RaftOptions {
   readonly memberId: MemberId;
   /**
@@ -51,7 +54,10 @@ export interface RaftOptions {
   readonly pendingReadsMax: number;
   /** Maximum bytes of entries in one `apply` effect. A single larger entry is applied alone. */
   readonly applyBytesMax: number;
-  /** How many applied entries the log keeps before the position of the slowest reachable member. A member can then catch up after a short outage without a snapshot. */
+  /**
+   * How many applied entries the log keeps before the position of the slowest reachable member. A member can
+   * then catch up after a short outage without a snapshot.
+   */
   readonly logKeepEntries: number;
   /**
    * Maximum bytes of the entries that `logKeepEntries` keeps. The limit is four times as high while a

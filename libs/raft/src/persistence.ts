@@ -4,7 +4,10 @@ import type { Entry, HardState, LogIndex } from "./types";
 
 interface OutstandingWrite {
   readonly id: number;
-  /** The last log index that this write makes durable, or 0 if it makes no entry durable. A later truncation of the log lowers it. */
+  /**
+   * The last log index that this write makes durable, or 0 if it makes no entry durable. A later truncation
+   * of the log lowers it.
+   */
   validTo: LogIndex;
 }
 
@@ -105,7 +108,10 @@ export class Persistence {
     this.#hardStateWriteId = this.#lastIssuedWriteId + 1;
   }
 
-  /** Forces a write of the commit index, because it has just passed one or more configuration entries. Until the write is durable, `firstUnsettled` returns the index of the first of these entries. */
+  /**
+   * Forces a write of the commit index, because it has just passed one or more configuration entries. Until
+   * the write is durable, `firstUnsettled` returns the index of the first of these entries.
+   */
   persistCommit(firstConfigurationIndex: LogIndex): void {
     this.#draftHasHardState = true;
     this.#unsyncedConfigurationCommits.push({ first: firstConfigurationIndex, writeId: this.latestId });

@@ -161,7 +161,10 @@ export class Raft {
     this.#reportLeadership();
   }
 
-  /** Returns the effects of all inputs since the last call. The shell (the I/O layer) must perform them in this order. */
+  /**
+   * Returns the effects of all inputs since the last call. The shell (the I/O layer) must perform them in
+   * this order.
+   */
   takeEffects(): readonly RaftEffect[] {
     this.#role.flush();
     const effects = this.#member.takeEffects();
@@ -229,13 +232,16 @@ export class Raft {
       return;
     }
 
-    // A pre-vote doesn't raise the voter's term, so a response may have an older term. Such a response must still be handled if it carries log entries that this member lacks, or an "unsure" vote from a voter that has lost entries. See `last-resort.ts`.
+    // A pre-vote doesn't raise the voter's term, so a response may have an older term. Such a response must
+    // still be handled if it carries log entries that this member lacks, or an "unsure" vote from a voter
+    // that has lost entries. See `last-resort.ts`.
     if (message.kind === "pre-vote-response" && message.term < this.#member.term) {
       if (message.unsure ?? message.tail) this.#role.receive(from, message);
       return;
     }
 
-    // Ignore a `timeout-now` of another term. With an older term, it is late. With a newer term, this member can't have the sender's complete log.
+    // Ignore a `timeout-now` of another term. With an older term, it is late. With a newer term, this member
+    // can't have the sender's complete log.
     if (message.kind === "timeout-now" && message.term !== this.#member.term) return;
 
     if (message.term < this.#member.term) return this.#respondToStaleMessage(from, message);

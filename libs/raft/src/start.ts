@@ -11,7 +11,11 @@ export interface RaftStart {
   readonly compactedChain: number;
   /** The first entry of each term after `compacted`, in ascending order. */
   readonly termRuns: readonly EntryId[];
-  /** The newest log entries, without a gap up to the last entry. The list is empty only if the log is empty. The core can't know the type of an older entry, so it treats an uncommitted entry before this list as a membership change. While applying is paused, that may keep the member from campaigning. */
+  /**
+   * The newest log entries, without a gap up to the last entry. The list is empty only if the log is empty.
+   * The core can't know the type of an older entry, so it treats an uncommitted entry before this list as a
+   * membership change. While applying is paused, that may keep the member from campaigning.
+   */
   readonly tail: readonly Entry[];
   /**
    * The applied index of the state machine; `apply` continues after it. If it is below `compacted`, the state

@@ -52,12 +52,17 @@ export interface WitnessStatus {
    */
   readonly stopping: readonly MemberId[];
   /**
-   * Whether every voter has durably stored the current voter set and witness object, and so would use them after a crash. Earlier witness objects can then be deleted.
+   * Whether every voter has durably stored the current voter set and witness object, and so would use them
+   * after a crash. Earlier witness objects can then be deleted.
    *
-   * If the current object is also unclaimed, the cluster survives the loss of either half of the voters. That requires that the remaining half can apply entries, which the leader's Raft core can't know.
+   * If the current object is also unclaimed, the cluster survives the loss of either half of the voters. That
+   * requires that the remaining half can apply entries, which the leader's Raft core can't know.
    */
   readonly isChangeFinished: boolean;
-  /** Whether the witness object should be renewed: the I/O layer then creates a new object, and proposes it for the same voters. */
+  /**
+   * Whether the witness object should be renewed: the I/O layer then creates a new object, and proposes it
+   * for the same voters.
+   */
   readonly isRenewalDue: boolean;
 }
 

@@ -40,8 +40,9 @@ export class AccessChoiceError extends Error {
 }
 
 /**
- * "Access" means the users, roles and quotas. Returns the users, roles and quotas of the backup that `usersFrom` selects. Returns `undefined` if no
- * choice is needed, because the restore yields the users, roles and quotas of the restore point anyway.
+ * "Access" means the users, roles and quotas. Returns the users, roles and quotas of the backup that
+ * `usersFrom` selects. Returns `undefined` if no choice is needed, because the restore yields the users,
+ * roles and quotas of the restore point anyway.
  *
  * @throws {AccessChoiceError}
  */
@@ -65,7 +66,8 @@ export async function chooseAccess(
     earlier: surroundingBackups.earlier && (await readAccessOfBackup(surroundingBackups.earlier)),
     later: await readAccessOfBackup(surroundingBackups.later),
   };
-  // Without an earlier backup, compare with the empty state. The state counts every change of the users, so if the later state is empty, there have never been any users.
+  // Without an earlier backup, compare with the empty state. The state counts every change of the users, so
+  // if the later state is empty, there have never been any users.
   if (isDeepStrictEqual(accessBySide.earlier ?? NO_AUTH_OR_QUOTAS, accessBySide.later)) return undefined;
   const chosenAccess = usersFrom && accessBySide[usersFrom];
   if (chosenAccess !== undefined) return chosenAccess;

@@ -54,7 +54,9 @@ export interface StateRestoreRequest {
   readonly progress?: (rows: number) => void;
 }
 
-/** The operator has asked to raise the restored revision so far that the cluster could run out of revisions. */
+/**
+ * The operator has asked to raise the restored revision so far that the cluster could run out of revisions.
+ */
 export class RevisionLimitError extends Error {
   override readonly name = "RevisionLimitError";
   readonly code = "revision-limit";
@@ -82,9 +84,16 @@ export class HashMismatchError extends Error {
   }
 }
 
-/** The number of rows that are hashed in one step, before yielding to the event loop: at most 1 MiB for rows of ordinary size. Steps are short because the backup agent may be writing a backup segment on the same thread. That write takes dozens of event loop turns, and each turn waits for one step. */
+/**
+ * The number of rows that are hashed in one step, before yielding to the event loop: at most 1 MiB for rows
+ * of ordinary size. Steps are short because the backup agent may be writing a backup segment on the same
+ * thread. That write takes dozens of event loop turns, and each turn waits for one step.
+ */
 const HASH_ROWS_PER_STEP = 250;
-/** How much history compaction runs before yielding to the event loop, if the restore has its thread to itself. One step covers 16 MiB at most. */
+/**
+ * How much history compaction runs before yielding to the event loop, if the restore has its thread to
+ * itself. One step covers 16 MiB at most.
+ */
 const COMPACTION_WORK_PER_STEP = 4000;
 
 /**
@@ -107,7 +116,10 @@ export async function restoreState(
   const restorer = new StateRestorer({ target: revision, access: request.access }, { store: storage.store });
   await readBackups(restorer, request);
   const hasExpectedHashAtRevision = expected?.revision === revision;
-  const hash = await computeHashKv(restorer, hasExpectedHashAtRevision ? expected.compactRevision : undefined);
+  const hash = await computeHashKv(
+    restorer,
+    hasExpectedHashAtRevision ? expected.compactRevision : undefined,
+  );
   if (hasExpectedHashAtRevision && hash !== expected.hash) throw new HashMismatchError(hash, expected);
   const finishSteps = restorer.finish(
     bootstrap,

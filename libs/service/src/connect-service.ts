@@ -21,7 +21,10 @@ export interface ServiceBrokerOptions extends BrokerSettings {
   readonly cluster: string;
   /** Longest wait for a broker, in milliseconds; 0: one attempt. */
   readonly brokerWaitMs: number;
-  /** True if this service is part of a member that runs its own broker. The service then uses only that broker, because the other members' brokers don't know the service's login key. */
+  /**
+   * True if this service is part of a member that runs its own broker. The service then uses only that
+   * broker, because the other members' brokers don't know the service's login key.
+   */
   readonly hasOwnBroker?: boolean;
 }
 

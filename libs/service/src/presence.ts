@@ -18,7 +18,10 @@ export interface PresenceDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
-  /** Returns how recent the last backups are. Only a backup agent sets this. The result goes to the members, so that they know the age of the last backup even after the agent has exited. */
+  /**
+   * Returns how recent the last backups are. Only a backup agent sets this. The result goes to the members,
+   * so that they know the age of the last backup even after the agent has exited.
+   */
   readonly backups?: () => BackupRecency;
 }
 
@@ -27,7 +30,11 @@ const DISCOVERY_INTERVAL_MS = 60_000;
 /** A member that has sent no notice for this long is down or removed. */
 const FORGET_MEMBER_AFTER_MS = 3 * DISCOVERY_INTERVAL_MS;
 
-/** Sends periodic heartbeats to all members, for a service that runs in its own process. Disposing the result announces a graceful shutdown. All members remember the heartbeats. So every gateway can report that a service has died, even if a member on the same machine has died with it. */
+/**
+ * Sends periodic heartbeats to all members, for a service that runs in its own process. Disposing the result
+ * announces a graceful shutdown. All members remember the heartbeats. So every gateway can report that a
+ * service has died, even if a member on the same machine has died with it.
+ */
 export function reportPresence(
   service: Pick<StatusReports["presence"], "kind" | "name" | "clientUrls">,
   { transport, subjects, clock, backups }: PresenceDependencies,
@@ -48,7 +55,8 @@ export function reportPresence(
         hasStopped,
         backups: backups?.(),
       } satisfies StatusReports["presence"]);
-      // A fan-out sends its heartbeat on a member's `feed` subject, which it otherwise uses to request applied batches. The brokers' permissions don't let it use the `status` subject.
+      // A fan-out sends its heartbeat on a member's `feed` subject, which it otherwise uses to request
+      // applied batches. The brokers' permissions don't let it use the `status` subject.
       const isFanout = service.kind === "fan-out";
       const payload = isFanout
         ? encodeFeedRequest({ events: false, ownSubject: "", presence: { sender: senderId, json } })

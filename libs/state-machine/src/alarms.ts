@@ -92,8 +92,8 @@ export class Alarms {
   }
 
   /**
-   * Encodes the alarm changes from position `firstChangeIndex` on, as input for the effect hash (the hash by which
-   * members compare their applied changes).
+   * Encodes the alarm changes from position `firstChangeIndex` on, as input for the effect hash (the hash by
+   * which members compare their applied changes).
    */
   encodedChanges(firstChangeIndex: number): Uint8Array {
     const changes = this.#changes.slice(firstChangeIndex);
@@ -116,7 +116,12 @@ export class Alarms {
   }
 }
 
-/** True if writes may go on despite CORRUPT alarms: every alarm names a known member, and the healthy voters are still a quorum. Corrupt members are fenced and neither vote nor serve, so writes are as safe as if these members were down. An alarm without a member id means that no majority agrees on the state. Alarms of removed members don't count. With a witness, half of the voters is enough. */
+/**
+ * True if writes may go on despite CORRUPT alarms: every alarm names a known member, and the healthy voters
+ * are still a quorum. Corrupt members are fenced and neither vote nor serve, so writes are as safe as if
+ * these members were down. An alarm without a member id means that no majority agrees on the state. Alarms of
+ * removed members don't count. With a witness, half of the voters is enough.
+ */
 function hasHealthyMajority(
   corruptAlarms: readonly Alarm[],
   { members, removed, configuration }: Membership,
@@ -160,7 +165,9 @@ function rowKey({ type, memberId }: Alarm): Uint8Array {
 }
 
 function decodeAlarmKey(key: Uint8Array): Alarm {
-  invariant(key.length === ALARM_ROW_KEY_BYTES, "the key of an alarm has a fixed size", { length: key.length });
+  invariant(key.length === ALARM_ROW_KEY_BYTES, "the key of an alarm has a fixed size", {
+    length: key.length,
+  });
   const code = key[TYPE_OFFSET];
   const type = (Object.keys(TYPE_CODES) as AlarmType[]).find((name) => TYPE_CODES[name] === code);
   invariant(type !== undefined, "an alarm is of a known type", { code });

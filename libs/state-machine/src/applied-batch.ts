@@ -5,7 +5,9 @@ import type { ApplyResult, CommandOutcome, LeaseChange } from "./types";
 /**
  * The result of an apply batch.
  *
- * This is a class, not an object literal with getters, because V8 creates a hidden class for each such literal. The hidden class would keep everything that the getters reference in memory until the next full garbage collection.
+ * This is a class, not an object literal with getters, because V8 creates a hidden class for each such
+ * literal. The hidden class would keep everything that the getters reference in memory until the next full
+ * garbage collection.
  */
 export class AppliedBatch implements ApplyResult {
   readonly outcomes: readonly (readonly CommandOutcome[])[];

@@ -7,7 +7,10 @@ export interface ApplyReport {
    * respond.
    */
   readonly memberId: bigint;
-  /** A sequence number that rises with each report of a member, even across restarts. A report that arrives after one with a higher number is ignored. */
+  /**
+   * A sequence number that rises with each report of a member, even across restarts. A report that arrives
+   * after one with a higher number is ignored.
+   */
   readonly attempt: number;
   /**
    * The positions, within the entry, of the requests that fail to apply. An empty list withdraws the member's

@@ -90,7 +90,11 @@ export const COLUMN_USES = {
   },
 } as const satisfies { readonly [column in StateColumn]: ColumnUse };
 
-/** The kinds of rows in the column family `meta`, by key prefix. A "cluster" row is the same on all members. A "member" row may differ between members that have the same state. So backups don't compare such rows, and don't carry them forward. */
+/**
+ * The kinds of rows in the column family `meta`, by key prefix. A "cluster" row is the same on all members. A
+ * "member" row may differ between members that have the same state. So backups don't compare such rows, and
+ * don't carry them forward.
+ */
 export const META_ROWS = {
   format: "cluster",
   applied: "cluster",
@@ -115,7 +119,9 @@ export function isMemberLocalRow(column: StateColumn, key: Uint8Array): boolean 
   return rowKind !== undefined && META_ROWS[rowKind] === "member";
 }
 
-/** The columns that an export contains. The type lets the compiler check that a `switch` handles each of them. */
+/**
+ * The columns that an export contains. The type lets the compiler check that a `switch` handles each of them.
+ */
 export type ExportedColumn = {
   [column in StateColumn]: (typeof COLUMN_USES)[column]["isExported"] extends true ? column : never;
 }[StateColumn];

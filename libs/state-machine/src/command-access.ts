@@ -93,7 +93,8 @@ function authorizePut(context: CallerAccess, { key, lease, prevKv }: PutRequest)
   const range = { key, rangeEnd: undefined };
   return (
     access.checkWrite(caller, range) ??
-    // Attaching a key to a lease needs write access to all keys of that lease. Whoever ends the lease deletes the new key too. A lease has no owner, so only its attached keys show who else uses it.
+    // Attaching a key to a lease needs write access to all keys of that lease. Whoever ends the lease deletes
+    // the new key too. A lease has no owner, so only its attached keys show who else uses it.
     (lease === NO_LEASE ? undefined : authorizeLeaseKeys(context, lease, "write")) ??
     (prevKv ? access.checkRead(caller, range) : undefined)
   );

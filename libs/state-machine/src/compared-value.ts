@@ -4,7 +4,9 @@ import { encodeRecord, tryDecodeLeaseRow } from "./lease-rows";
 import { compactRevisionBytes } from "./meta-rows";
 
 /**
- * Returns the part of a row that counts when two states at the same revision are compared. What changes in an idle cluster is left out: the applied index, and the remaining time of leases. The rows that list a lease's keys are left out too, because they change only with the revision.
+ * Returns the part of a row that counts when two states at the same revision are compared. What changes in an
+ * idle cluster is left out: the applied index, and the remaining time of leases. The rows that list a lease's
+ * keys are left out too, because they change only with the revision.
  *
  * @returns `undefined` if nothing of the row counts.
  */

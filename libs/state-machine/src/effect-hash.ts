@@ -12,7 +12,10 @@ export interface EntryEffects {
   readonly revision: Revision;
   readonly compactRevision: Revision;
   readonly outcomes: readonly CommandOutcome[];
-  /** A large entry is applied in several steps. This is the checksum of the events that its earlier steps have already written, and that are no longer in memory. */
+  /**
+   * A large entry is applied in several steps. This is the checksum of the events that its earlier steps have
+   * already written, and that are no longer in memory.
+   */
   readonly writtenEvents?: Checksum | undefined;
   /** The encoded events of the entry, after `writtenEvents`. */
   readonly events: Uint8Array;
@@ -41,7 +44,10 @@ export function extendChecksum(previousChecksum: Checksum | undefined, bytes: Ui
 
 /** The hashed bytes of an entry begin with three 8-byte numbers: index, revision and compact revision. */
 const HEADER_BYTES = 24;
-/** Reusable memory for the bytes that are hashed first: those three numbers, and one byte for each command's outcome. */
+/**
+ * Reusable memory for the bytes that are hashed first: those three numbers, and one byte for each command's
+ * outcome.
+ */
 const FRAME_SCRATCH = new ScratchMemory();
 
 /**

@@ -32,13 +32,20 @@ const CLOCK_REVISION_MIN = 1_000_000_000_000;
 export function revisionAfterFailover(revision: number, timeMs: number): Revision {
   const lowestSafeRevision = revision + REVISION_JUMP_MIN;
   const microsecondsSince2026 = Math.floor((timeMs - BEGINNING_OF_2026_MS) * 1000);
-  // If `revision` itself came from the clock, the clock only needs to be above it. Writes raise the revision more slowly than the clock runs, so the lost revisions are below the clock too. Adding the minimum jump would do harm: the result could be ahead of the clock, and a later jump from older data would land below it.
+  // If `revision` itself came from the clock, the clock only needs to be above it. Writes raise the revision
+  // more slowly than the clock runs, so the lost revisions are below the clock too. Adding the minimum jump
+  // would do harm: the result could be ahead of the clock, and a later jump from older data would land below
+  // it.
   const isClockHighEnough =
-    revision >= CLOCK_REVISION_MIN ? microsecondsSince2026 > revision : microsecondsSince2026 >= lowestSafeRevision;
-  if (isClockHighEnough && microsecondsSince2026 <= RESTORED_REVISION_MAX / 2) return microsecondsSince2026 as Revision;
+    revision >= CLOCK_REVISION_MIN
+      ? microsecondsSince2026 > revision
+      : microsecondsSince2026 >= lowestSafeRevision;
+  if (isClockHighEnough && microsecondsSince2026 <= RESTORED_REVISION_MAX / 2)
+    return microsecondsSince2026 as Revision;
   // The clock is wrong, so jump by at least the minimum. The time still picks an offset within the next
   // billion revisions, so that two independent jumps are unlikely to land on the same revision.
   const offset =
-    (((microsecondsSince2026 - lowestSafeRevision) % REVISION_JUMP_MIN) + REVISION_JUMP_MIN) % REVISION_JUMP_MIN;
+    (((microsecondsSince2026 - lowestSafeRevision) % REVISION_JUMP_MIN) + REVISION_JUMP_MIN) %
+    REVISION_JUMP_MIN;
   return Math.min(lowestSafeRevision + offset, LAST_REVISION) as Revision;
 }

@@ -34,7 +34,11 @@ export const OFFER_TTL_MS = 2000;
  * grow with the number of workers.
  */
 export const RESCAN_INTERVAL_MS = 100;
-/** The memory limits of the maps in `JobOffers`. `offers` limits the map of offered jobs. `others` limits each of the other two: the workers' last offers, and the queues' cursors. Above its limit, a map evicts its oldest entries. */
+/**
+ * The memory limits of the maps in `JobOffers`. `offers` limits the map of offered jobs. `others` limits each
+ * of the other two: the workers' last offers, and the queues' cursors. Above its limit, a map evicts its
+ * oldest entries.
+ */
 const TABLE_BYTES_MAX = { offers: 4 * 1024 * 1024, others: 512 * 1024 };
 /** The bytes that a table entry uses in addition to its key. */
 const ENTRY_OVERHEAD_BYTES = 160;
@@ -108,7 +112,8 @@ export class JobOffers {
     }: { readonly store: OfferingStore; readonly budget: RangeBudget; readonly now: number },
   ): ReadOutcome | undefined {
     const { request, caller } = read;
-    if (!isPlainLimitedRange(request) || isSpent(budget) || !store.mayReadAndWrite(caller, request)) return undefined;
+    if (!isPlainLimitedRange(request) || isSpent(budget) || !store.mayReadAndWrite(caller, request))
+      return undefined;
     for (const table of [this.#offers, this.#lastOfferGroupByWorker, this.#cursors]) table.evict(now);
     // The queue's id includes the whole key range, because a cursor must lie in the range for which the
     // caller's permission was checked.

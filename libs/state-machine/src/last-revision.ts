@@ -5,7 +5,10 @@ import { rulesForVersion } from "./migrations/old-rules";
 /** JavaScript numbers are exact only up to this revision. */
 export const LAST_REVISION = Number.MAX_SAFE_INTEGER as Revision;
 
-/** The highest revision that a restore may start from. The revisions that remain above it last more than a hundred years at a million writes per second. */
+/**
+ * The highest revision that a restore may start from. The revisions that remain above it last more than a
+ * hundred years at a million writes per second.
+ */
 export const RESTORED_REVISION_MAX = 2 ** 52;
 
 const COMMANDS_THAT_NEED_REVISION: ReadonlySet<Command["kind"]> = new Set([

@@ -11,7 +11,10 @@ import type {
   LeaseRevokeRequest,
 } from "./types";
 
-/** The parts of the state that a lease command works with. The command's changes make up one revision of `session`. */
+/**
+ * The parts of the state that a lease command works with. The command's changes make up one revision of
+ * `session`.
+ */
 export interface LeaseStore {
   readonly session: WriteSession;
   readonly leases: LeaseSession;
@@ -51,7 +54,10 @@ export function revokeLease(store: LeaseStore, { id }: LeaseRevokeRequest): Comm
   return { ok: true, response: { kind: "lease-revoke", response: { revision } } };
 }
 
-/** Ends an expired lease. It does nothing if the expiry was decided in another term than that of its log entry. It also does nothing if the request is about an earlier lease with the same id. */
+/**
+ * Ends an expired lease. It does nothing if the expiry was decided in another term than that of its log
+ * entry. It also does nothing if the request is about an earlier lease with the same id.
+ */
 export function expireLease(store: LeaseStore, { id, sequence, term }: LeaseExpireRequest): CommandOutcome {
   const record = store.leases.find(id);
   const expired = term === store.entry.term && record?.sequence === sequence;

@@ -4,7 +4,10 @@ import type { StateView } from "./columns";
 import { tryDecodeLeaseRow, recordKey } from "./lease-rows";
 import type { LeaseChange } from "./types";
 
-/** Backup segments store lease changes under this pseudo column name, in place of the column family `lease`. It holds only the records of the leases that have changed. A lease that has ended has an empty value. */
+/**
+ * Backup segments store lease changes under this pseudo column name, in place of the column family `lease`.
+ * It holds only the records of the leases that have changed. A lease that has ended has an empty value.
+ */
 export const CHANGED_LEASES = "changed-leases";
 
 export interface ChangedLeases {
@@ -54,7 +57,11 @@ export class LeaseJournal {
   }
 }
 
-/** True if these rows of {@link CHANGED_LEASES} show that a lease was granted after the log index `afterIndex`, or has ended. Checkpoints of the remaining TTL don't count, because an idle cluster writes them too. */
+/**
+ * True if these rows of {@link CHANGED_LEASES} show that a lease was granted after the log index
+ * `afterIndex`, or has ended. Checkpoints of the remaining TTL don't count, because an idle cluster writes
+ * them too.
+ */
 export function grantsOrEndsLease({ keys, values }: ChangedLeases, afterIndex: number): boolean {
   return values.some(
     (value, index) => value.length === 0 || tryDecodeLeaseRow(keys[index]!, value)!.sequence > afterIndex,

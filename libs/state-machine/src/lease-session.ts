@@ -14,7 +14,8 @@ import type { LeaseChange } from "./types";
 import type { StateBatch, StateView } from "./columns";
 
 /**
- * The leases during one apply batch: the stored leases, overlaid with the batch's changes. A lease is read only when a command names it, so the number of leases doesn't slow down opening a store.
+ * The leases during one apply batch: the stored leases, overlaid with the batch's changes. A lease is read
+ * only when a command names it, so the number of leases doesn't slow down opening a store.
  *
  * Nothing is written before `flush`.
  */

@@ -52,7 +52,11 @@ export class MembershipSession {
     this.#mustReportToRaft = true;
   }
 
-  /** Returns the encoded membership as input for the effect hash, if the current entry has changed the membership. The encoding omits `jumpAbove` (the floor of a pending revision jump), because it is the only field in which members may differ. */
+  /**
+   * Returns the encoded membership as input for the effect hash, if the current entry has changed the
+   * membership. The encoding omits `jumpAbove` (the floor of a pending revision jump), because it is the only
+   * field in which members may differ.
+   */
   takeEffects(): Uint8Array {
     const changed = this.#changedInEntry;
     this.#changedInEntry = false;

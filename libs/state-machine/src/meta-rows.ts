@@ -33,7 +33,11 @@ import type { StateBatch, StateView } from "./columns";
  */
 export const STATE_FORMAT = 4;
 
-/** The format version that is stored temporarily while a large entry is written in several RocksDB batches. After a crash, those batches must be undone. Older builds can't undo them, and this unknown version makes them refuse the store. */
+/**
+ * The format version that is stored temporarily while a large entry is written in several RocksDB batches.
+ * After a crash, those batches must be undone. Older builds can't undo them, and this unknown version makes
+ * them refuse the store.
+ */
 export const UNFINISHED_FORMAT = 1001;
 
 const FORMAT_KEY = utf8("format");
@@ -79,7 +83,9 @@ export function storeFormat(batch: StateBatch, format: number): void {
 export function loadPosition(view: Pick<StateView, "get">): AppliedPosition {
   const row = view.get("meta", APPLIED_KEY);
   if (row === undefined) return INITIAL_POSITION;
-  invariant(row.length === APPLIED_ROW_BYTES, "the applied position has a fixed size", { length: row.length });
+  invariant(row.length === APPLIED_ROW_BYTES, "the applied position has a fixed size", {
+    length: row.length,
+  });
   return {
     index: readUint64(row, 0),
     term: readUint64(row, 8),

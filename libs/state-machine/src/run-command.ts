@@ -31,7 +31,10 @@ import { checkPutQuota, checkTxnQuota } from "./quotas/write-check";
 import type { Command, CommandCost, CommandOutcome, CommittedEntry, StateError } from "./types";
 import { revisionAfterOldFailover, rulesForVersion } from "./migrations/old-rules";
 
-/** The state that a command reads and changes. Each command creates at most one revision in the write session (`session`). */
+/**
+ * The state that a command reads and changes. Each command creates at most one revision in the write session
+ * (`session`).
+ */
 export interface CommandStore extends LeaseStore {
   readonly alarms: Alarms;
   readonly auth: AuthStore;
@@ -40,15 +43,24 @@ export interface CommandStore extends LeaseStore {
   readonly storedBytes: () => number;
   /** The log entry that contains the current command. */
   entry: CommittedEntry;
-  /** The memory budget for reading the key-values of responses. Set only if a client of this member waits for the response. So the budget differs between members, and must not decide whether a command fails. */
+  /**
+   * The memory budget for reading the key-values of responses. Set only if a client of this member waits for
+   * the response. So the budget differs between members, and must not decide whether a command fails.
+   */
   responseBudget: ResponseBudget | undefined;
   /** The work that each command has caused, keyed by the command's outcome. See `ApplyResult.costs`. */
   costs: Map<CommandOutcome, CommandCost> | undefined;
 }
 
-/** A command's work is measured in bytes, and each row adds this many. Processing a row takes about as long as processing this many bytes. */
+/**
+ * A command's work is measured in bytes, and each row adds this many. Processing a row takes about as long as
+ * processing this many bytes.
+ */
 const ROW_COST_BYTES = 256;
-/** A command reports its cost (its work, measured in bytes) only above this limit. Gateways estimate smaller costs well enough from the request. */
+/**
+ * A command reports its cost (its work, measured in bytes) only above this limit. Gateways estimate smaller
+ * costs well enough from the request.
+ */
 const UNREPORTED_COST_BYTES_MAX = 16 * 1024;
 
 /** Runs a command, and measures its cost if a client waits for the response. */
@@ -168,7 +180,10 @@ function runDeleteRange(store: CommandStore, request: DeleteRangeRequest): Comma
   return { ok: true, response: { kind: "delete-range", response } };
 }
 
-/** Returns the size limits for a response, with the store in which to measure it. All members refuse a command whose response would exceed the limits. */
+/**
+ * Returns the size limits for a response, with the store in which to measure it. All members refuse a command
+ * whose response would exceed the limits.
+ */
 function responseSizeLimits({ session, membership, storedBytes }: CommandStore): ResponseSizeLimits {
   const { limitsResponses } = rulesForVersion(membership.membership.clusterVersion);
   return {
@@ -187,9 +202,13 @@ function runWriteTxn(store: CommandStore, txn: TxnRequest): CommandOutcome {
     checkTxn(session.view, txn, takenBranches, session, leases) ??
     (session.sizeListener && checkTxnQuota(quotas.prefixes, session, txn, takenBranches));
   if (error !== undefined) return failedOutcome(error);
-  if (isTxnTooLarge(responseSizeLimits(store), txn, takenBranches)) return failedOutcome({ code: "answer-too-large" });
+  if (isTxnTooLarge(responseSizeLimits(store), txn, takenBranches))
+    return failedOutcome({ code: "answer-too-large" });
   session.beginTxn(txn, takenBranches);
-  return { ok: true, response: { kind: "txn", response: runTxn(session, txn, takenBranches, store.responseBudget) } };
+  return {
+    ok: true,
+    response: { kind: "txn", response: runTxn(session, txn, takenBranches, store.responseBudget) },
+  };
 }
 
 function runMembership(
@@ -201,7 +220,8 @@ function runMembership(
   const { change } = request;
   const jumpToRevision = (revision: number): void =>
     session.jumpTo(Math.min(Math.max(revision, session.revision + 1), LAST_REVISION) as Revision);
-  if (outcome.ok && change.kind === "failover") jumpToRevision(revisionAfterOldFailover(session.revision, change));
+  if (outcome.ok && change.kind === "failover")
+    jumpToRevision(revisionAfterOldFailover(session.revision, change));
   if (outcome.ok && change.kind === "jump" && hadPendingRevisionJump) jumpToRevision(change.revision);
   if (outcome.ok && change.kind === "recover") {
     jumpToRevision(change.revision);

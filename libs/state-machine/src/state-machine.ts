@@ -84,7 +84,10 @@ import { UndoLog } from "./undo-log";
 import type { StateBatch, StateView } from "./columns";
 
 export interface StateMachineOptions {
-  /** The maximum size of a database row that holds events. Default 64 KiB. A larger event gets a row of its own. */
+  /**
+   * The maximum size of a database row that holds events. Default 64 KiB. A larger event gets a row of its
+   * own.
+   */
   readonly eventRowBytesMax?: number;
   /** The memory limit of the cache of current key-values. Default 32 MiB. */
   readonly cacheBytesMax?: number;
@@ -92,15 +95,25 @@ export interface StateMachineOptions {
   readonly storedBytes?: number;
   /** The highest cluster version to apply. Default: {@link CLUSTER_VERSION_MAX}. */
   readonly clusterVersionMax?: number;
-  /** The size limits that decide where a value is stored. Tests lower them, because their values are small. Default: {@link VALUE_LAYOUT}. */
+  /**
+   * The size limits that decide where a value is stored. Tests lower them, because their values are small.
+   * Default: {@link VALUE_LAYOUT}.
+   */
   readonly layout?: ValueLayout | undefined;
-  /** When a prefix gets a quota, the leader proposes "count" commands that measure the prefix's existing keys. This is the number of keys that one such command counts. It must be equal on all members. Tests lower it, because their prefixes are small. */
+  /**
+   * When a prefix gets a quota, the leader proposes "count" commands that measure the prefix's existing keys.
+   * This is the number of keys that one such command counts. It must be equal on all members. Tests lower it,
+   * because their prefixes are small.
+   */
   readonly countedRows?: number;
   /** After how many deleted keys a batch switches to bulk deletion. Default: 1000. For tests. */
   readonly bulkDeleteAfterKeys?: number;
 }
 
-/** A read-only transaction may always read this many bytes, even if earlier reads have used up the byte budget that the reads share. */
+/**
+ * A read-only transaction may always read this many bytes, even if earlier reads have used up the byte budget
+ * that the reads share.
+ */
 const READ_TXN_BUDGET_BYTES_MIN = 8 * 1024;
 
 /** The result of `apply` if all entries were applied before, without the outcomes. */
@@ -117,9 +130,15 @@ const NOTHING_APPLIED = {
 };
 
 export interface StateMachineDependencies {
-  /** A view of the current store. The caller must write the batch that `apply` or `compactStep` has filled before it calls either again, so that this view shows the batch. */
+  /**
+   * A view of the current store. The caller must write the batch that `apply` or `compactStep` has filled
+   * before it calls either again, so that this view shows the batch.
+   */
   readonly view: StateView;
-  /** Called for each key that is created, and for each existing key when the store's keys are counted. See `CountedViewOptions`. The callback must not influence the state. */
+  /**
+   * Called for each key that is created, and for each existing key when the store's keys are counted. See
+   * `CountedViewOptions`. The callback must not influence the state.
+   */
   readonly onKey?: (key: Uint8Array) => void;
 }
 
@@ -153,7 +172,10 @@ export class StateMachine {
   readonly #bulkDeleteAfterKeys: number;
   /** The storage format version that is recorded in the store, or `undefined` if none is recorded yet. */
   #format: number | undefined;
-  /** Returns an upper bound for the bytes that a command can read: the stored bytes, plus the events that are not written yet. */
+  /**
+   * Returns an upper bound for the bytes that a command can read: the stored bytes, plus the events that are
+   * not written yet.
+   */
   readonly #readableBytes = (): number => this.#storedBytes + this.#eventRecorder.length;
 
   /**
@@ -191,17 +213,27 @@ export class StateMachine {
     return this.#position;
   }
 
-  /** True if this state machine was opened while another thread was writing a large entry in several batches. The state machine can then only read slices of ranges. These reads see the state before the large entry. */
+  /**
+   * True if this state machine was opened while another thread was writing a large entry in several batches.
+   * The state machine can then only read slices of ranges. These reads see the state before the large entry.
+   */
   get isUnfinished(): boolean {
     return this.#format === UNFINISHED_FORMAT;
   }
 
-  /** The cache of current key-values. The owner of the state machine sets the cache's size limit. The result of a "slice" read points into the cache, so the owner may call `reclaim` only while no such result is in use. `apply` calls `reclaim` too. */
+  /**
+   * The cache of current key-values. The owner of the state machine sets the cache's size limit. The result
+   * of a "slice" read points into the cache, so the owner may call `reclaim` only while no such result is in
+   * use. `apply` calls `reclaim` too.
+   */
   get cache(): Pick<KeyValueCache, "bytes" | "limit" | "reclaim"> {
     return this.#cache;
   }
 
-  /** The current revision, and a view of the store that uses the key-value cache and the cached numbers of keys. No scan of the view may stay open while entries are applied. */
+  /**
+   * The current revision, and a view of the store that uses the key-value cache and the cached numbers of
+   * keys. No scan of the view may stay open while entries are applied.
+   */
   get current(): ReturnType<CurrentStore> {
     return { view: this.#countedView, revision: this.#position.revision };
   }
@@ -240,13 +272,19 @@ export class StateMachine {
    * avoids loading thousands of quotas.
    */
   get #quotas(): Quotas {
-    return (this.#loadedQuotas ??= new Quotas(this.#view, this.#position.compactRevision, this.#keysPerCountCommand));
+    return (this.#loadedQuotas ??= new Quotas(
+      this.#view,
+      this.#position.compactRevision,
+      this.#keysPerCountCommand,
+    ));
   }
 
   /**
-   * Applies entries and fills `batch` with the changes and the new position. Entries at or before the current position are skipped with empty outcomes, so a replay after a restart does no harm.
+   * Applies entries and fills `batch` with the changes and the new position. Entries at or before the current
+   * position are skipped with empty outcomes, so a replay after a restart does no harm.
    *
-   * The returned events point to the keys and large values in the requests, and hold copies of other values. For speed, the keys of many puts are looked up in the store with one call.
+   * The returned events point to the keys and large values in the requests, and hold copies of other values.
+   * For speed, the keys of many puts are looked up in the store with one call.
    *
    * @throws {UnsupportedVersionError} An entry raises the cluster version above the maximum of this build.
    *   Then `batch` must not be written.
@@ -261,11 +299,17 @@ export class StateMachine {
     const leases = new LeaseSession(this.#view);
     const undoLog = new UndoLog(this.#view, batch);
     const responseBudget = new ResponseBudget(responseBytesMax, options.unsentResponseBytes);
-    // A large entry is written in several batches (steps). The effect hash must cover all its events. So `writtenEventsChecksum` covers the events that earlier steps have written, and the entry's other events begin at `entryEventsOffset` in the recorder. The checksum is never reset, because an entry with steps is the last entry of its apply batch.
+    // A large entry is written in several batches (steps). The effect hash must cover all its events. So
+    // `writtenEventsChecksum` covers the events that earlier steps have written, and the entry's other events
+    // begin at `entryEventsOffset` in the recorder. The checksum is never reset, because an entry with steps
+    // is the last entry of its apply batch.
     let writtenEventsChecksum: Checksum | undefined;
     let entryEventsOffset = 0;
     const writeStep = (): void => {
-      writtenEventsChecksum = extendChecksum(writtenEventsChecksum, this.#eventRecorder.encoded(entryEventsOffset));
+      writtenEventsChecksum = extendChecksum(
+        writtenEventsChecksum,
+        this.#eventRecorder.encoded(entryEventsOffset),
+      );
       entryEventsOffset = 0;
       this.#flushKeys(session, leases, undoLog);
       undoLog.endStep();
@@ -434,7 +478,10 @@ export class StateMachine {
     return storedLeases(this.#view);
   }
 
-  /** Returns the rows of the leases that entries after this log index have changed, or `undefined` if these changes are no longer remembered. */
+  /**
+   * Returns the rows of the leases that entries after this log index have changed, or `undefined` if these
+   * changes are no longer remembered.
+   */
   leasesChangedAfter(index: number): ReturnType<LeaseJournal["rowsAfter"]> {
     return this.#leaseJournal.rowsAfter(index, this.#view);
   }
@@ -519,7 +566,10 @@ export class StateMachine {
     return this.#compactionProgress.done < compactRevision;
   }
 
-  /** True once all keys of the store are counted, so that the background count (`countAhead`) has nothing left to do. */
+  /**
+   * True once all keys of the store are counted, so that the background count (`countAhead`) has nothing left
+   * to do.
+   */
   get isCounted(): boolean {
     return this.#countedView.isCounted;
   }
@@ -544,7 +594,9 @@ export class StateMachine {
     return range(this.#countedView, request, this.#position.revision, true);
   }
 
-  /** Begins to measure the size of a key prefix and of its sub-prefixes, like `du`. See {@link prefixSizes}. */
+  /**
+   * Begins to measure the size of a key prefix and of its sub-prefixes, like `du`. See {@link prefixSizes}.
+   */
   prefixSizes(prefix: Uint8Array, from: Uint8Array): Steps<PrefixSizes> {
     return prefixSizes(this.#countedView, prefix, from);
   }
@@ -592,13 +644,25 @@ export class StateMachine {
   #readTxn(txn: TxnRequest, budget: RangeBudget): ReadOutcome {
     invariant(isReadOnlyTxn(txn), "a transaction that may write goes through the log");
     const bytesMax = Math.max(budget.bytes, READ_TXN_BUDGET_BYTES_MIN);
-    if (Number.isFinite(budget.rows) && readsRanges(txn)) return this.#beginStepwiseReadTxn(txn, budget, bytesMax);
+    if (Number.isFinite(budget.rows) && readsRanges(txn))
+      return this.#beginStepwiseReadTxn(txn, budget, bytesMax);
     const { revision } = this.#position;
     const takenBranches = choosePath(this.#countedView, txn, revision);
-    const error = checkTxn(this.#countedView, txn, takenBranches, this.#position, new LeaseSession(this.#view));
+    const error = checkTxn(
+      this.#countedView,
+      txn,
+      takenBranches,
+      this.#position,
+      new LeaseSession(this.#view),
+    );
     if (error !== undefined) return { ok: false, error };
     const responseBudget = new ResponseBudget(bytesMax);
-    const response = runTxn(readOnlyTxnStore(this.#countedView, revision), txn, takenBranches, responseBudget);
+    const response = runTxn(
+      readOnlyTxnStore(this.#countedView, revision),
+      txn,
+      takenBranches,
+      responseBudget,
+    );
     budget.bytes -= responseBudget.requestedBytes;
     return { ok: true, kind: "txn", response };
   }
@@ -615,7 +679,11 @@ export class StateMachine {
   }
 }
 
-/** Whether the apply batch should end after this entry. A batch ends when it has processed the maximum rows or bytes (`costMax`), or when half of a memory limit is used. The other half is a reserve for the last entry. So that entry usually fits into one RocksDB batch, and its response can be read in full. */
+/**
+ * Whether the apply batch should end after this entry. A batch ends when it has processed the maximum rows or
+ * bytes (`costMax`), or when half of a memory limit is used. The other half is a reserve for the last entry.
+ * So that entry usually fits into one RocksDB batch, and its response can be read in full.
+ */
 function isBatchFull(
   session: WriteSession,
   responseBudget: ResponseBudget,

@@ -7,7 +7,10 @@ import { HASHED_COLUMNS, type StateView } from "./columns";
  * compaction progress, so members of one cluster may have different hashes.
  */
 export class StoreHash implements IncrementalHash {
-  /** One iterator for each column. All are opened at once, so that later writes don't show in only some of the columns. */
+  /**
+   * One iterator for each column. All are opened at once, so that later writes don't show in only some of the
+   * columns.
+   */
   readonly #columns: readonly { readonly name: string; readonly rows: RowIterator }[];
   #columnIndex = 0;
   #hash = 0;

@@ -53,7 +53,10 @@ export type CommandOfKind =
    * members that are stuck at that entry.
    */
   | { readonly kind: "apply-report"; readonly request: ApplyReport }
-  /** Takes the place of a request that no member can apply, so that the request fails and changes nothing. `index` is the log index of the request's entry. See `ApplyReports`. */
+  /**
+   * Takes the place of a request that no member can apply, so that the request fails and changes nothing.
+   * `index` is the log index of the request's entry. See `ApplyReports`.
+   */
   | { readonly kind: "voided"; readonly request: { readonly index: number } };
 
 /**
@@ -79,7 +82,9 @@ export interface AlarmRequest {
 export interface LeaseGrantRequest {
   /** The lease id. It is never 0 in the log: if the client sends 0, the proposer chooses an id. */
   readonly id: LeaseId;
-  /** The TTL to grant. If the client asked for less than the minimum TTL, the proposer has already raised it. */
+  /**
+   * The TTL to grant. If the client asked for less than the minimum TTL, the proposer has already raised it.
+   */
   readonly ttlSeconds: number;
 }
 
@@ -181,7 +186,10 @@ export type StateError =
   | ResponseTooLargeError
   | LastRevisionError;
 
-/** The request was cancelled ("voided"), because no member could apply it. `index` is the log index of its entry. */
+/**
+ * The request was cancelled ("voided"), because no member could apply it. `index` is the log index of its
+ * entry.
+ */
 export interface VoidedError {
   readonly code: "voided";
   readonly index: number;
@@ -197,7 +205,10 @@ export interface ResponseTooLargeError {
   readonly code: "answer-too-large";
 }
 
-/** The error for a command that an alarm blocks. The alarm "no-space" blocks commands that may add data. The alarm "corrupt" blocks all changes, unless a majority of the members has no such alarm. */
+/**
+ * The error for a command that an alarm blocks. The alarm "no-space" blocks commands that may add data. The
+ * alarm "corrupt" blocks all changes, unless a majority of the members has no such alarm.
+ */
 export type AlarmError = { readonly code: "no-space" } | { readonly code: "corrupt-cluster" };
 
 export type CommandOutcome =
@@ -205,7 +216,10 @@ export type CommandOutcome =
   | { readonly ok: false; readonly error: StateError };
 
 export interface ApplyOptions {
-  /** The maximum rows and bytes that the batch may process. The batch ends after the entry that reaches one of the limits. Default: the batch takes all entries. */
+  /**
+   * The maximum rows and bytes that the batch may process. The batch ends after the entry that reaches one of
+   * the limits. Default: the batch takes all entries.
+   */
   readonly costMax?: Readonly<BatchCost>;
   /**
    * The indexes of the entries for whose responses a client waits. The outcomes of other entries have no
@@ -253,20 +267,32 @@ export interface CommandCost {
 export interface ApplyResult {
   /** The outcomes in order: one list for each entry of the batch, with one outcome for each command. */
   readonly outcomes: readonly (readonly CommandOutcome[])[];
-  /** The work that each command has caused, keyed by the command's outcome. A command is listed only if a client waits for it, and if it was expensive or rewrote a value by `ignore_value`. */
+  /**
+   * The work that each command has caused, keyed by the command's outcome. A command is listed only if a
+   * client waits for it, and if it was expensive or rewrote a value by `ignore_value`.
+   */
   readonly costs: ReadonlyMap<CommandOutcome, CommandCost> | undefined;
-  /** True if a large entry was written in several RocksDB batches (steps). Then `events` and `supersededRows` must not be used. */
+  /**
+   * True if a large entry was written in several RocksDB batches (steps). Then `events` and `supersededRows`
+   * must not be used.
+   */
   readonly hasSteps: boolean;
   /**
    * All key changes of the batch, ordered by (main, sub) revision. The events of a bulk deletion are decoded
    * anew at each access.
    */
   readonly events: readonly Event[];
-  /** For each of `events`, the row of the key's previous version in the column `latest`. The array is empty after a bulk deletion. */
+  /**
+   * For each of `events`, the row of the key's previous version in the column `latest`. The array is empty
+   * after a bulk deletion.
+   */
   readonly supersededRows: readonly (Uint8Array | undefined)[];
   /** The numbers of puts and deletes in the batch. */
   readonly counts: ChangeCounts;
-  /** A few key prefixes, as binary strings. Each changed key starts with one of them. Reading this list is cheaper than reading `events`. */
+  /**
+   * A few key prefixes, as binary strings. Each changed key starts with one of them. Reading this list is
+   * cheaper than reading `events`.
+   */
   readonly changedPrefixes: readonly string[];
   /** All lease changes, in order. Changes to the keys of a lease are in `events`, not here. */
   readonly leases: readonly LeaseChange[];
@@ -279,7 +305,10 @@ export interface ApplyResult {
   readonly membership: Membership | undefined;
 }
 
-/** How far the log is applied to the state. The column `meta` stores this position, in the same batch as the changes. */
+/**
+ * How far the log is applied to the state. The column `meta` stores this position, in the same batch as the
+ * changes.
+ */
 export interface AppliedPosition {
   readonly index: number;
   readonly term: number;
@@ -303,9 +332,15 @@ export interface StoreCondition {
   readonly isAuthEnabled: boolean;
   /** A number that grows with every change of the auth state: see `authVersionOf`. */
   readonly authVersion: number;
-  /** Set while a prefix has a quota whose usage is not completely measured yet. The leader must then propose "count" commands, each of which measures some of the prefix's keys. */
+  /**
+   * Set while a prefix has a quota whose usage is not completely measured yet. The leader must then propose
+   * "count" commands, each of which measures some of the prefix's keys.
+   */
   readonly isCountingQuotas?: true;
-  /** The revision up to which the store should be compacted, to free enough history of a prefix. Set only while the old revisions under a prefix are close to the history limit of the prefix's quota. */
+  /**
+   * The revision up to which the store should be compacted, to free enough history of a prefix. Set only
+   * while the old revisions under a prefix are close to the history limit of the prefix's quota.
+   */
   readonly reliefRevision?: Revision;
 }
 
@@ -361,9 +396,15 @@ export type ReadOutcome =
       readonly response: RangeResponse;
       readonly next?: Uint8Array;
     }
-  /** A range that is not sorted by key, and must be read in several steps. `run` is the unfinished read: the caller must call its `step` until it returns a result, and then close it. */
+  /**
+   * A range that is not sorted by key, and must be read in several steps. `run` is the unfinished read: the
+   * caller must call its `step` until it returns a result, and then close it.
+   */
   | { readonly ok: true; readonly kind: "sorted-range"; readonly run: SortedRange }
-  /** A read-only transaction whose ranges exceed the read budget. `run` is the unfinished read: the caller must call its `step` until it returns a result, and then close it. */
+  /**
+   * A read-only transaction whose ranges exceed the read budget. `run` is the unfinished read: the caller
+   * must call its `step` until it returns a result, and then close it.
+   */
   | { readonly ok: true; readonly kind: "long-txn"; readonly run: ReadTxn }
   | { readonly ok: true; readonly kind: "txn"; readonly response: TxnResponse }
   | { readonly ok: true; readonly kind: "leases"; readonly response: LeasesResponse }

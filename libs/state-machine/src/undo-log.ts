@@ -74,7 +74,10 @@ export class UndoLog implements StateBatch {
     this.#stepCount += 1;
   }
 
-  /** Adds the deletion of all undo rows to the entry's last batch. If the entry was written in steps, the store is marked as unfinished. The caller must then also put the normal format version into that batch. */
+  /**
+   * Adds the deletion of all undo rows to the entry's last batch. If the entry was written in steps, the
+   * store is marked as unfinished. The caller must then also put the normal format version into that batch.
+   */
   finish(): void {
     for (let step = 0; step < this.#stepCount; step += 1) this.batch.del("meta", undoKey(step));
   }

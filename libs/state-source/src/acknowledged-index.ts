@@ -11,7 +11,10 @@ import { couldBeQuorum, hasVote, intersectsEveryQuorum, type VoterSets } from "@
 import type { NodeStatus } from "@quorate/wire";
 
 export class AcknowledgedIndex {
-  /** The leader's last log index when this object first saw the leader in its current term. The entries of all earlier terms are at or before this index. `leadership` identifies the leader and its term. */
+  /**
+   * The leader's last log index when this object first saw the leader in its current term. The entries of all
+   * earlier terms are at or before this index. `leadership` identifies the leader and its term.
+   */
   #termStart: { readonly leadership: string; readonly index: number } | undefined;
 
   /**
@@ -30,11 +33,14 @@ export class AcknowledgedIndex {
       ({ memberId, leader: knownLeader, term }) =>
         knownLeader === memberId && statuses.every((other) => other.term <= term),
     );
-    // Degraded mode: the leader's half of the voters has claimed the witness (the tie-breaker), so the other half can't serve writes.
+    // Degraded mode: the leader's half of the voters has claimed the witness (the tie-breaker), so the other
+    // half can't serve writes.
     const isServingInDegradedMode = leader?.witness === "claimed" && couldBeQuorum(voters, hasResponded);
     if (!isServingInDegradedMode && !intersectsEveryQuorum(voters, hasResponded)) return undefined;
     if (leader === undefined) return intactStatuses.toSorted(compareByLogEnd).at(-1)!.lastIndex;
-    // A busy leader has never applied its whole log, so requiring its last index would be too strict. For writes of the leader's own term the applied index is enough, because the leader applies a write before acknowledging it.
+    // A busy leader has never applied its whole log, so requiring its last index would be too strict. For
+    // writes of the leader's own term the applied index is enough, because the leader applies a write before
+    // acknowledging it.
     const leadershipKey = `${leader.clusterId} ${leader.memberId} ${leader.incarnation} ${leader.term}`;
     if (this.#termStart?.leadership !== leadershipKey || leader.lastIndex < this.#termStart.index)
       this.#termStart = { leadership: leadershipKey, index: leader.lastIndex };

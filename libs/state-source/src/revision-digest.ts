@@ -8,7 +8,10 @@ import { decodeEventRow, mainOfEventRowKey } from "@quorate/mvcc";
  */
 export class RevisionDigest {
   readonly #hash = createHash("sha256");
-  /** The latest event row that begins before the revision. This row may contain the revision's first events. It is decoded only when it is known to be the last row that begins before the revision. */
+  /**
+   * The latest event row that begins before the revision. This row may contain the revision's first events.
+   * It is decoded only when it is known to be the last row that begins before the revision.
+   */
   #precedingRow: readonly [key: Uint8Array, row: Uint8Array] | undefined;
   #isComplete = false;
 
@@ -62,7 +65,10 @@ export function hasEventAfter(revision: number, key: Uint8Array, row: Uint8Array
   return mainOfEventRowKey(key) > revision || decodeEventRow(key, row).some(({ main }) => main > revision);
 }
 
-/** Returns by how much the number of keys changes (creations minus deletions) through this row's events. Only events after `revision` count. */
+/**
+ * Returns by how much the number of keys changes (creations minus deletions) through this row's events. Only
+ * events after `revision` count.
+ */
 export function keysAddedAfter(revision: number, key: Uint8Array, row: Uint8Array): number {
   return decodeEventRow(key, row)
     .filter(({ main }) => main > revision)

@@ -43,7 +43,9 @@ const KEEPALIVE_MS = 10_000;
  * an open view keeps old data on the member's disk.
  */
 const KEEPALIVES_MAX = 60;
-/** The sequence number that a keepalive request asks for. No chunk has this number, so the response is short. */
+/**
+ * The sequence number that a keepalive request asks for. No chunk has this number, so the response is short.
+ */
 const KEEPALIVE_SEQUENCE = 2 ** 31 - 1;
 
 /** One chunk of a member's state: some database rows, both encoded and decoded. */

@@ -208,7 +208,9 @@ export function readableMembers(members: readonly NodeStatus[], requiredAppliedI
     const rankByRole: ByRole<number> = { voter: leader === memberId ? 1 : 0, learner: 2 };
     return rankByRole[memberList.find(({ id }) => id === memberId)?.role ?? "voter"];
   };
-  return members.filter(isHealthy).toSorted((a, b) => preferenceRank(a) - preferenceRank(b) || b.appliedIndex - a.appliedIndex);
+  return members
+    .filter(isHealthy)
+    .toSorted((a, b) => preferenceRank(a) - preferenceRank(b) || b.appliedIndex - a.appliedIndex);
 }
 
 function isHealthy({ memberId, repairing, alarms }: NodeStatus): boolean {

@@ -1,4 +1,7 @@
-// Chooses the native module with RocksDB (the "engine"). RocksDB's binding comes with prebuilt files for macOS, and for Linux on x86-64 with AVX2. Other processors get the portable engine, which is compiled from the same sources. The archives, Debian packages and images of a release have only the portable engine, for all processors. In other installations, the first process that needs the portable engine compiles it.
+// Chooses the native module with RocksDB (the "engine"). RocksDB's binding comes with prebuilt files for
+// macOS, and for Linux on x86-64 with AVX2. Other processors get the portable engine, which is compiled from
+// the same sources. The archives, Debian packages and images of a release have only the portable engine, for
+// all processors. In other installations, the first process that needs the portable engine compiles it.
 /* eslint-disable quorate/no-blocking-calls -- runs once, before a process opens its first database */
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -41,7 +44,8 @@ function chooseEngineFile(): string {
     throw new Error(
       "the processor is older than x86-64-v2. In a virtual machine, choose the processor type x86-64-v2 or host",
     );
-  // An engine file that comes with the installation is tried first. A release archive also contains the binding's npm package, but without that package's prebuilt file.
+  // An engine file that comes with the installation is tried first. A release archive also contains the
+  // binding's npm package, but without that package's prebuilt file.
   if (existsSync(shippedEnginePath(arch))) return shippedEnginePath(arch);
   if (featureLevel !== "avx2") return portableEnginePath(arch);
   return existsSync(shippedEnginePath(featureLevel)) ? shippedEnginePath(featureLevel) : prebuiltEnginePath();

@@ -6,8 +6,8 @@ let loadedBinding: typeof binding | undefined;
 let callCounter: Int32Array = new Int32Array(1);
 
 /**
- * Makes this thread count its calls of RocksDB in the shared counter `sharedCounter`. Another thread can watch the
- * counter to see that a long job still makes progress.
+ * Makes this thread count its calls of RocksDB in the shared counter `sharedCounter`. Another thread can
+ * watch the counter to see that a long job still makes progress.
  */
 export function countEngineCalls(sharedCounter: Int32Array): void {
   callCounter = sharedCounter;

@@ -6,7 +6,11 @@ import { replaceFile, syncDirectory } from "@quorate/files";
 import { NeededFiles } from "./needed-files";
 import { restoreWals, WalGuard } from "./wal-guard";
 
-/** The name of a marker file that exists during a rescue. A rescue is an emergency flush of the rows whose write-ahead log was lost. Columns are flushed one by one, so a crash during a rescue leaves them inconsistent. The marker reveals that at the next start. */
+/**
+ * The name of a marker file that exists during a rescue. A rescue is an emergency flush of the rows whose
+ * write-ahead log was lost. Columns are flushed one by one, so a crash during a rescue leaves them
+ * inconsistent. The marker reveals that at the next start.
+ */
 const RESCUE_FILE = "RESCUING";
 const RESCUE_TIMEOUT_MS = 120_000;
 const RESCUE_POLL_MS = 10;
@@ -102,7 +106,8 @@ export class FileGuard {
     const problem = `another program truncated or deleted a write-ahead log in ${this.directory}`;
     const markerPath = join(this.directory, RESCUE_FILE);
     retryUntil(deadline, () => replaceFile(markerPath, `${problem}\n`));
-    // A flush is sure to save all rows only if RocksDB is writing to an intact log when the flush begins. The other program may also destroy another log meanwhile. So the flush is repeated as needed.
+    // A flush is sure to save all rows only if RocksDB is writing to an intact log when the flush begins. The
+    // other program may also destroy another log meanwhile. So the flush is repeated as needed.
     for (
       let intactWalAtFlushStart = 0;
       this.#walGuard.needsFlush;

@@ -45,7 +45,10 @@ let warn: (text: string) => void = () => undefined;
  */
 export function watchDatabaseFiles(listener: (text: string) => void): void {
   warn = listener;
-  setInterval(() => openDatabases.forEach((database) => database.checkFiles()), FILE_CHECK_INTERVAL_MS).unref();
+  setInterval(
+    () => openDatabases.forEach((database) => database.checkFiles()),
+    FILE_CHECK_INTERVAL_MS,
+  ).unref();
 }
 
 /**
@@ -77,9 +80,15 @@ const READ_AHEAD_BYTES = { scan: 256 * 1024, seeks: 32 * 1024 };
  * will do, because each batch of padding also restores the key's original value.
  */
 const PADDING_KEY = Uint8Array.of(0);
-/** Padding (filler data that forces a flush) is written in chunks. This many chunks have the size of a column's memtable budget. */
+/**
+ * Padding (filler data that forces a flush) is written in chunks. This many chunks have the size of a
+ * column's memtable budget.
+ */
 const PADDING_CHUNKS_PER_BUDGET = 64;
-/** How many chunks of padding force a flush. RocksDB flushes a column when two memtables are full. Each memtable takes a little more than a quarter of the column's memtable budget. */
+/**
+ * How many chunks of padding force a flush. RocksDB flushes a column when two memtables are full. Each
+ * memtable takes a little more than a quarter of the column's memtable budget.
+ */
 const PADDING_CHUNKS_PER_FLUSH = 40;
 /** The smallest chunk of padding. RocksDB makes no memtable smaller than 64 KiB. */
 const PADDING_CHUNK_BYTES_MIN = 4096;

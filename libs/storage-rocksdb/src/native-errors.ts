@@ -25,7 +25,8 @@ export function toOpenError(directory: string, cause: unknown): StorageError {
       return toCorruptionError(directory, cause);
   }
   // A missing manifest, table or log is one that another database file refers to, so data is lost.
-  if (/(MANIFEST-\d+|\d+\.(sst|log)): No such file/i.test(causeMessage)) return toCorruptionError(directory, cause);
+  if (/(MANIFEST-\d+|\d+\.(sst|log)): No such file/i.test(causeMessage))
+    return toCorruptionError(directory, cause);
   if (hasErrorCode(cause, ["EROFS"]) || /read-only file system/i.test(causeMessage))
     return new StorageOpenError(
       `${messagePrefix}: the file system is read-only. Check the disk, and mount it for writing. (${causeMessage})`,
@@ -46,9 +47,12 @@ export function toOpenError(directory: string, cause: unknown): StorageError {
     );
   }
   if (/too many open files|EMFILE|ENFILE/i.test(causeMessage)) {
-    return new StorageOpenError(`${messagePrefix}: too many open files. Raise the limit (ulimit -n). (${causeMessage})`, {
-      cause,
-    });
+    return new StorageOpenError(
+      `${messagePrefix}: too many open files. Raise the limit (ulimit -n). (${causeMessage})`,
+      {
+        cause,
+      },
+    );
   }
   if (/does not exist|ENOENT/i.test(causeMessage)) {
     return new StorageOpenError(
@@ -57,9 +61,12 @@ export function toOpenError(directory: string, cause: unknown): StorageError {
     );
   }
   if (/not a directory|ENOTDIR|EEXIST/i.test(causeMessage)) {
-    return new StorageOpenError(`${messagePrefix}: that is not a directory. Choose another path. (${causeMessage})`, {
-      cause,
-    });
+    return new StorageOpenError(
+      `${messagePrefix}: that is not a directory. Choose another path. (${causeMessage})`,
+      {
+        cause,
+      },
+    );
   }
   if (/column famil/i.test(causeMessage)) {
     return new StorageFormatError(
@@ -78,7 +85,9 @@ export function toEngineLoadError(cause: unknown): StorageError {
   const causeMessage = errorMessageOf(cause).split("\n")[0]!;
   const missingVersion = /\b(?:GLIBC|GLIBCXX|CXXABI)_[\d.]+/.exec(causeMessage)?.[0];
   const reason =
-    missingVersion === undefined ? causeMessage : `a library of this system is too old, and lacks ${missingVersion}`;
+    missingVersion === undefined
+      ? causeMessage
+      : `a library of this system is too old, and lacks ${missingVersion}`;
   const isLoaderError =
     missingVersion !== undefined || (cause as { code?: unknown }).code === "ERR_DLOPEN_FAILED";
   const remedy = isLoaderError

@@ -7,7 +7,10 @@ import { BLOCK_BYTES, HEADER_BYTES, RECORD_TYPE, validRecordLength } from "./wal
 
 // A manifest has the format of a write-ahead log. Its records hold edits, as `VersionEdit::EncodeTo` in
 // RocksDB's source writes them.
-/** The record types that complete a manifest edit: a whole record, or the last fragment of one that spans blocks. */
+/**
+ * The record types that complete a manifest edit: a whole record, or the last fragment of one that spans
+ * blocks.
+ */
 const FINAL_FRAGMENT_TYPES: readonly number[] = [RECORD_TYPE.whole, RECORD_TYPE.last];
 
 /**

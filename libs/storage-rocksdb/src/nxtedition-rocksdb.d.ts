@@ -30,7 +30,10 @@ declare module "@nxtedition/rocksdb/binding" {
      */
     readonly memtableMemoryBudget: number;
     readonly compaction: "level" | "universal";
-    /** With level compaction, RocksDB never compresses the levels L0 and L1, and always compresses the other levels. So `true` only adds a compression dictionary to each table. */
+    /**
+     * With level compaction, RocksDB never compresses the levels L0 and L1, and always compresses the other
+     * levels. So `true` only adds a compression dictionary to each table.
+     */
     readonly compression: boolean;
     /** Bytes of rows in a block of a new table, before compression. Tables with other sizes stay readable. */
     readonly blockSize?: number;

@@ -38,7 +38,10 @@ const INCOMPLETE_DATA_REFUSAL: Refusal = {
   refusal: `an earlier copy was copied over newer data that are incomplete. ${REMEDY}`,
 };
 
-/** The prefix that is put before the file name of a write-ahead log which follows a gap in the writes, so that RocksDB doesn't replay that log. */
+/**
+ * The prefix that is put before the file name of a write-ahead log which follows a gap in the writes, so that
+ * RocksDB doesn't replay that log.
+ */
 export const QUARANTINE_PREFIX = "after-gap-";
 
 /**

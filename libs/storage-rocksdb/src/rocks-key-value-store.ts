@@ -60,7 +60,11 @@ const MIB = 1024 * 1024;
 export const SMALL_COLUMN_BYTES = MIB;
 /** The minimum block size, which is RocksDB's default. A read that misses the cache loads a whole block. */
 const BLOCK_BYTES_MIN = 4096;
-/** The memtable budget of a column in `smallColumns` is large enough for this many keys of maximum length. The reason is that an SST file has an eighth of the budget, and each file's first and last key stay in memory. Tiny files would therefore waste memory. */
+/**
+ * The memtable budget of a column in `smallColumns` is large enough for this many keys of maximum length. The
+ * reason is that an SST file has an eighth of the budget, and each file's first and last key stay in memory.
+ * Tiny files would therefore waste memory.
+ */
 const LONGEST_KEYS_PER_MEMTABLE_BUDGET = 512;
 /** The binding reads the size of a cache as 32 bits. */
 const CACHE_BYTES_MAX = 4095 * MIB;

@@ -31,7 +31,9 @@ const STATE_DIRECTORY = "state";
 const INCOMING_SNAPSHOT_DIRECTORY = "state.incoming";
 /** The directory that holds the old state after a snapshot has replaced it, until it is deleted. */
 const REPLACED_STATE_DIRECTORY = "state.replaced";
-/** The name prefix of the directory of a completely received snapshot. The snapshot's log index follows it. */
+/**
+ * The name prefix of the directory of a completely received snapshot. The snapshot's log index follows it.
+ */
 const SEALED_PREFIX = "state.sealed-";
 
 /**
@@ -47,7 +49,10 @@ export class RocksSnapshotStorage<Column extends string> implements SnapshotStor
    * the thread.
    */
   #stepQueue: Promise<void> = Promise.resolve();
-  /** The number of the current attempt to receive a snapshot. It rises when a snapshot is discarded. Callbacks of earlier attempts are not called any more. */
+  /**
+   * The number of the current attempt to receive a snapshot. It rises when a snapshot is discarded. Callbacks
+   * of earlier attempts are not called any more.
+   */
   #receiveAttempt = 0;
 
   private constructor(options: RocksSnapshotStorageOptions<Column>, store: RocksKeyValueStore<Column>) {

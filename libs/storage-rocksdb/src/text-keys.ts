@@ -2,12 +2,19 @@ import { compareBytes, concatBytes, decodeUtf8 } from "@quorate/base";
 import type { NamedRows, NamedScan } from "@quorate/storage";
 import type * as binding from "@nxtedition/rocksdb/binding";
 
-/** Reads keys as strings. The binding decodes such keys as UTF-8, which corrupts bytes that aren't valid UTF-8. So only keys that are ASCII after their common prefix are read this way. */
+/**
+ * Reads keys as strings. The binding decodes such keys as UTF-8, which corrupts bytes that aren't valid
+ * UTF-8. So only keys that are ASCII after their common prefix are read this way.
+ */
 
 const FIRST_NON_ASCII_BYTE = Uint8Array.of(0x80);
 const NOT_ASCII = /[\u0080-\uffff]/;
 
-/** Returns the end of the key range whose keys can safely be read as strings. The keys' common prefix may end in the middle of a UTF-8 character. Decoding would then merge the next byte into that character, unless the byte is ASCII. So the range ends before the first key whose next byte is not ASCII. */
+/**
+ * Returns the end of the key range whose keys can safely be read as strings. The keys' common prefix may end
+ * in the middle of a UTF-8 character. Decoding would then merge the next byte into that character, unless the
+ * byte is ASCII. So the range ends before the first key whose next byte is not ASCII.
+ */
 export function textRangeEnd({ from, to, sharedBytes }: NamedScan): Uint8Array | undefined {
   if (sharedBytes === 0) return to;
   const end = concatBytes([from.subarray(0, sharedBytes), FIRST_NON_ASCII_BYTE]);

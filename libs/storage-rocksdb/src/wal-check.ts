@@ -7,7 +7,10 @@ import { join } from "node:path";
 export interface WalCorruption {
   readonly file: string;
   readonly offset: number;
-  /** "rot" (bit rot) means that valid records follow, so the corrupt record was once complete. "torn" means that none follow, as after a crash during a write. A truncated log also counts as "torn". */
+  /**
+   * "rot" (bit rot) means that valid records follow, so the corrupt record was once complete. "torn" means
+   * that none follow, as after a crash during a write. A truncated log also counts as "torn".
+   */
   readonly kind: "rot" | "torn";
   /**
    * The number of valid records after the corrupt one. RocksDB silently drops them all when it opens the

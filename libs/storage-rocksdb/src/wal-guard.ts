@@ -77,7 +77,10 @@ export function restoreWals(directory: string, onRestored: (path: string) => voi
 export class WalGuard {
   /** The tracked WALs, oldest first. RocksDB writes to the last one. */
   readonly #wals: Wal[] = [];
-  /** The number of the first reliable WAL: WALs with lower numbers may have lost rows. After a loss, the value is `Infinity` until RocksDB begins a new WAL. */
+  /**
+   * The number of the first reliable WAL: WALs with lower numbers may have lost rows. After a loss, the value
+   * is `Infinity` until RocksDB begins a new WAL.
+   */
   #firstIntactWal = 0;
   #pendingLinkRemovals: Promise<unknown> = Promise.resolve();
 
@@ -99,13 +102,19 @@ export class WalGuard {
     return this.#firstIntactWal;
   }
 
-  /** Checks the newest WAL for truncation. The check must happen before a write. RocksDB writes at the offset that it remembers, so after the write a truncated WAL would have the expected size again. */
+  /**
+   * Checks the newest WAL for truncation. The check must happen before a write. RocksDB writes at the offset
+   * that it remembers, so after the write a truncated WAL would have the expected size again.
+   */
   beforeWrite(): void {
     const wal = this.#wals.at(-1);
     if (wal?.isLost === false && this.#restoreAndGetSize(wal) !== wal.bytes) this.#markLost(wal);
   }
 
-  /** Checks that the write has reached a WAL. Each write makes the newest WAL grow, or begins a new one. So this also notices a WAL that was deleted before its spare hard link was created. */
+  /**
+   * Checks that the write has reached a WAL. Each write makes the newest WAL grow, or begins a new one. So
+   * this also notices a WAL that was deleted before its spare hard link was created.
+   */
   afterWrite(): void {
     const wal = this.#wals.at(-1);
     if (wal?.isLost === false) {
@@ -161,7 +170,8 @@ export class WalGuard {
     try {
       restoreFromSpareLink(this.directory, wal);
     } catch (error) {
-      if (hasErrorCode(error, ["EEXIST", "ENOENT"])) return bytes; // the program that deletes the WALs is still at work
+      // The program that deletes the WALs is still at work.
+      if (hasErrorCode(error, ["EEXIST", "ENOENT"])) return bytes;
       throw error;
     }
     this.dependencies.onRestored(wal.log);
@@ -173,7 +183,11 @@ export class WalGuard {
     if (this.#isNeeded(wal)) this.#firstIntactWal = Infinity;
   }
 
-  /** Whether a WAL has unflushed rows. Call this after checking the WAL's file, not before. In the other order, RocksDB could flush and delete the WAL between the two checks, and the WAL would wrongly count as lost. */
+  /**
+   * Whether a WAL has unflushed rows. Call this after checking the WAL's file, not before. In the other
+   * order, RocksDB could flush and delete the WAL between the two checks, and the WAL would wrongly count as
+   * lost.
+   */
   #isNeeded(wal: Wal): boolean {
     return wal.number >= this.dependencies.oldestNeededWal();
   }

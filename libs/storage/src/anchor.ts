@@ -13,7 +13,10 @@ export interface AnchorRecord {
   readonly vote: MemberId | undefined;
   /** The entry up to which the log is known to have been durable. */
   readonly last: EntryId;
-  /** The log's chain hash (a running hash over all entries) at the entry `last`. It is `undefined` if `last` was taken from the applied state rather than from the log. */
+  /**
+   * The log's chain hash (a running hash over all entries) at the entry `last`. It is `undefined` if `last`
+   * was taken from the applied state rather than from the log.
+   */
   readonly chain: number | undefined;
 }
 

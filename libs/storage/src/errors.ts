@@ -33,7 +33,10 @@ export class StorageIdentityError extends StorageError {
   readonly code = "storage-identity";
 }
 
-/** The directory has no log, or a log without a member's identity. If the caller knows that a member's log existed there, this error means that the log was lost. */
+/**
+ * The directory has no log, or a log without a member's identity. If the caller knows that a member's log
+ * existed there, this error means that the log was lost.
+ */
 export class EmptyLogError extends StorageIdentityError {}
 
 /** A newer version wrote the store, in a format that this one cannot read. Nothing was changed. */

@@ -76,7 +76,10 @@ export class KeyValueLogStorage implements LogStorage {
   #compacted: EntryId;
   #compactedChainHash: number;
   #lastIndex: number;
-  /** The chain hash (a running hash over all entries) at the last entry. It is `undefined` after a truncation, until the getter `last` reads it from the store. */
+  /**
+   * The chain hash (a running hash over all entries) at the last entry. It is `undefined` after a truncation,
+   * until the getter `last` reads it from the store.
+   */
   #lastChainHash: number | undefined;
   /** The term and index of the first entry of each term in the log, in ascending order. */
   #termRuns: readonly EntryId[];
@@ -226,7 +229,9 @@ export class KeyValueLogStorage implements LogStorage {
       const emptiedColumn = targetIndex >= from - 1 && otherColumn(column);
       if (emptiedColumn) this.#switchColumn(this.#batch);
       this.#batch.write({ sync: true });
-      // The emptied column is cleared only after the batch is written, because clearing is not synced. In this order a crash may leave compacted entries in the column, but it can't lose entries that the log still needs.
+      // The emptied column is cleared only after the batch is written, because clearing is not synced. In
+      // this order a crash may leave compacted entries in the column, but it can't lose entries that the log
+      // still needs.
       if (emptiedColumn) this.#store.clearRange(emptiedColumn, entryKey(0), entryKey(targetIndex + 1));
     }
     return { at: this.#compacted, chain: this.#compactedChainHash };
@@ -244,8 +249,8 @@ export class KeyValueLogStorage implements LogStorage {
   }
 
   /**
-   * Removes the entries up to and including `lastRemovedEntry`. The first remaining entry gets a term run (a row that
-   * records its term), so that the log always knows the term of its first entry.
+   * Removes the entries up to and including `lastRemovedEntry`. The first remaining entry gets a term run (a
+   * row that records its term), so that the log always knows the term of its first entry.
    */
   #removeUpTo(lastRemovedEntry: SnapshotHead): void {
     const firstRemainingIndex = lastRemovedEntry.index + 1;

@@ -44,7 +44,10 @@ export interface LogStart {
   readonly anchored: boolean;
 }
 
-/** Changes to the log and the hard state that become durable together. The Raft core requests them with its `persist` effect. */
+/**
+ * Changes to the log and the hard state that become durable together. The Raft core requests them with its
+ * `persist` effect.
+ */
 export interface LogWrite {
   /** If set, the log begins anew after a snapshot. */
   readonly restart?: LogRestart | undefined;

@@ -11,7 +11,10 @@ import { MemoryIterator } from "./memory-iterator";
  */
 export class MemoryKeyValueStore<Column extends string = string> implements KeyValueStore<Column> {
   readonly #disk: MemoryDisk<Column>;
-  /** This store's hold on the disk. `open` becomes false when the store is closed or the simulated machine crashes. */
+  /**
+   * This store's hold on the disk. `open` becomes false when the store is closed or the simulated machine
+   * crashes.
+   */
   readonly #session: MemoryDiskUser & { open: boolean };
 
   /**

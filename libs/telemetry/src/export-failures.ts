@@ -2,7 +2,10 @@ import { hideCredentials, systemClock, type Clock } from "@quorate/base";
 import type { LogFields, Logger } from "./logger";
 import type { Signal } from "./otlp-settings";
 
-/** Each warning about a failed export is logged at most once in this interval. The warning is itself exported as a log record, so without a limit each failed export would cause the next. */
+/**
+ * Each warning about a failed export is logged at most once in this interval. The warning is itself exported
+ * as a log record, so without a limit each failed export would cause the next.
+ */
 const WARNING_INTERVAL_MS = 10 * 60_000;
 /** A collector counts as failing for this long after a failure. */
 const COUNTS_AS_FAILING_MS = 60_000;

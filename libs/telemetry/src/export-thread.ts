@@ -34,7 +34,10 @@ export interface PartialSuccessMessage {
 
 /** The limit on the total length of the log lines that are queued for the collector, in characters. */
 const QUEUED_LENGTH_MAX = 2 * 1024 * 1024;
-/** How long an exiting process waits for the last export. The shorter time (`failing`) applies if the collector has failed recently. */
+/**
+ * How long an exiting process waits for the last export. The shorter time (`failing`) applies if the
+ * collector has failed recently.
+ */
 const EXIT_WAIT_MS = { usual: 1000, failing: 200 } as const;
 /**
  * How long an exiting process waits for the export thread to start. With little CPU, the process can fail at

@@ -46,7 +46,11 @@ export function exportFailureText(error: Error, { proxy }: Pick<Collector, "prox
     : `${text}. The export went through a proxy: to go around it, add the collector to NO_PROXY`;
 }
 
-/** An HTTPS agent that rereads the certificate files for each connection. So renewed certificates take effect, and an unreadable file fails the export. The SDK would read the files only once, and would trust the system's CAs if it couldn't read the configured CA. */
+/**
+ * An HTTPS agent that rereads the certificate files for each connection. So renewed certificates take effect,
+ * and an unreadable file fails the export. The SDK would read the files only once, and would trust the
+ * system's CAs if it couldn't read the configured CA.
+ */
 class TlsAgent extends HttpsAgent {
   constructor(private readonly collector: Collector) {
     // TLS session caching is off, because a resumed session would keep using a certificate that has been

@@ -62,7 +62,8 @@ export class LogOutput {
     }
     if (this.#isWritePending) return;
     this.#isWritePending = true;
-    // The write to a file is deferred to the end of this event loop iteration. If the process exits before then, no asynchronous write has begun, so `flush` can write the iteration's lines in order.
+    // The write to a file is deferred to the end of this event loop iteration. If the process exits before
+    // then, no asynchronous write has begun, so `flush` can write the iteration's lines in order.
     if (this.#isFile) setImmediate(() => this.#writeNext());
     else this.#writeNext();
   }

@@ -232,7 +232,10 @@ function resolveOutput(output: string): number | string {
   return ["stdout", "default", "systemd/journal"].includes(output) ? 1 : output;
 }
 
-function outputStream(descriptorOrPath: number | string, onRecovered: (dropped: number) => void): LogDestination {
+function outputStream(
+  descriptorOrPath: number | string,
+  onRecovered: (dropped: number) => void,
+): LogDestination {
   const output = new LogOutput(descriptorOrPath, onRecovered);
   flushAtExit(() => output.flush());
   return output;

@@ -185,7 +185,8 @@ class VariableReader {
         `${signal} can't be sent by ${unsupported.join(", ")}: ${variable} must be otlp or none`,
       );
     if (exporters.length > 0) return exporters.includes("otlp");
-    // Setting an endpoint enables only the export of traces. Metrics and logs must be enabled explicitly, so that a process doesn't begin to send them after an upgrade.
+    // Setting an endpoint enables only the export of traces. Metrics and logs must be enabled explicitly, so
+    // that a process doesn't begin to send them after an upgrade.
     if (signal === "traces")
       return this.#readVariable(this.#chooseVariableName(signal, "ENDPOINT")) !== undefined;
     const endpointVariable = signalVariable(signal, "ENDPOINT");

@@ -26,7 +26,10 @@ interface RepeatState {
  * are written. Further repeats are only counted, and are written as one summary line.
  */
 export class RepeatedLines {
-  /** The repeat state of each tracked line. The key is the whole line, or only the message if equal warnings are counted. The most recently suppressed line is last in the map. */
+  /**
+   * The repeat state of each tracked line. The key is the whole line, or only the message if equal warnings
+   * are counted. The most recently suppressed line is last in the map.
+   */
   readonly #repeatStates = new Map<string, RepeatState>();
 
   constructor(private readonly clock: Pick<Clock, "setTimer">) {}

@@ -36,8 +36,11 @@ export function createSampler(
   const samplerName = env.OTEL_TRACES_SAMPLER || "parentbased_always_on";
   const rootSamplerName = samplerName.replace(/^parentbased_/, "");
   const rootSampler =
-    rootSamplerName === "traceidratio" ? ratioSampler(parseRatio(env), random) : CONSTANT_SAMPLERS.get(rootSamplerName);
-  if (rootSampler !== undefined) return rootSamplerName === samplerName ? rootSampler : parentBasedSampler(rootSampler);
+    rootSamplerName === "traceidratio"
+      ? ratioSampler(parseRatio(env), random)
+      : CONSTANT_SAMPLERS.get(rootSamplerName);
+  if (rootSampler !== undefined)
+    return rootSamplerName === samplerName ? rootSampler : parentBasedSampler(rootSampler);
   throw new TracingConfigurationError(
     "OTEL_TRACES_SAMPLER",
     samplerName,

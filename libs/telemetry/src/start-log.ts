@@ -16,7 +16,8 @@ import { QUORATE_BUILD } from "./version";
  * @param dataDir The data directory of a process that has one, for its {@link instanceId}.
  */
 export function startLog(options: LoggerOptions, dataDir?: string): Logger {
-  // In its log, the raft-node's service name lacks the prefix `quorate-`. The prefix is added here, so that exported logs and metrics have the same service name as the spans.
+  // In its log, the raft-node's service name lacks the prefix `quorate-`. The prefix is added here, so that
+  // exported logs and metrics have the same service name as the spans.
   const service = options.service.startsWith("quorate") ? options.service : `quorate-${options.service}`;
   const settings = otlpSettings({ service, instance: instanceId(options.name, dataDir) }, process.env);
   const { traces, metrics, logs } = settings;

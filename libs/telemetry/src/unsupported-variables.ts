@@ -1,6 +1,10 @@
 export type Variables = Readonly<Record<string, string | undefined>>;
 
-/** Describes an unsupported environment variable. `names` matches its name after `OTEL_`. `instead` says what Quorate does. `supported` matches the values that get no warning, because they ask for what Quorate does anyway. */
+/**
+ * Describes an unsupported environment variable. `names` matches its name after `OTEL_`. `instead` says what
+ * Quorate does. `supported` matches the values that get no warning, because they ask for what Quorate does
+ * anyway.
+ */
 type UnsupportedVariable = readonly [names: RegExp, instead: string, supported?: RegExp];
 
 /**

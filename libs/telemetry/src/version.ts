@@ -4,7 +4,9 @@
  */
 export const QUORATE_VERSION = "0.4.0";
 
-/** The git commit of this build. The bundler substitutes it. It is undefined when the sources run unbundled. */
+/**
+ * The git commit of this build. The bundler substitutes it. It is undefined when the sources run unbundled.
+ */
 declare const BUILT_COMMIT: string | undefined;
 
 /** The first eight digits of the commit that was built, with `-dirty` if files had changed since. */

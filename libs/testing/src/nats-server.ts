@@ -51,13 +51,15 @@ export async function startNatsServer(options: NatsServerOptions = {}): Promise<
   const broker = new SupervisedProcess({
     launch: () => ({
       command: [findNatsServer() ?? "nats-server", "--config", configFile],
-      env: { GOGC: "400", ...process.env }, // the garbage collector setting with which `quorate` also starts a broker
+      // The garbage collector setting with which `quorate` also starts a broker.
+      env: { GOGC: "400", ...process.env },
       output: (line) => {
         if (brokerOutput.length < 100_000) brokerOutput += `${line}\n`; // only the beginning matters
         if (line.endsWith("Server is ready")) ready.resolve();
       },
     }),
-    exited: ({ reason }) => void ready.reject(new Error(`Cannot start nats-server: ${reason}\n${brokerOutput}`)),
+    exited: ({ reason }) =>
+      void ready.reject(new Error(`Cannot start nats-server: ${reason}\n${brokerOutput}`)),
   });
   const server: NatsServer = {
     url: `nats://127.0.0.1:${port}`,

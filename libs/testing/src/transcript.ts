@@ -1,7 +1,10 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 
-/** A command line of a transcript (a text file with test commands and their expected output). The syntax is `name positional key=value`. Values are single words without quotes. */
+/**
+ * A command line of a transcript (a text file with test commands and their expected output). The syntax is
+ * `name positional key=value`. Values are single words without quotes.
+ */
 export interface TranscriptCommand {
   readonly name: string;
   readonly positional: readonly string[];
@@ -51,11 +54,13 @@ export function replayTranscript(text: string, run: TranscriptRunner): string {
     while (lineIndex < lines.length && lines[lineIndex] !== OUTPUT_SEPARATOR) {
       const nextLine = lines[lineIndex]!;
       lineIndex += 1;
-      if (nextLine === "") throw new TranscriptError(`a block of commands ends in ${OUTPUT_SEPARATOR}`, lineIndex);
+      if (nextLine === "")
+        throw new TranscriptError(`a block of commands ends in ${OUTPUT_SEPARATOR}`, lineIndex);
       replayedLines.push(nextLine);
       if (!nextLine.startsWith("#")) output.push(...runCommand(nextLine, lineIndex, run));
     }
-    if (lineIndex === lines.length) throw new TranscriptError(`a block of commands ends in ${OUTPUT_SEPARATOR}`, lineIndex);
+    if (lineIndex === lines.length)
+      throw new TranscriptError(`a block of commands ends in ${OUTPUT_SEPARATOR}`, lineIndex);
     replayedLines.push(OUTPUT_SEPARATOR, ...(output.length === 0 ? ["ok"] : output));
     // Skips the expected output, which the actual output has replaced.
     while (lineIndex < lines.length && lines[lineIndex] !== "") lineIndex += 1;

@@ -18,7 +18,13 @@ const POLICY_CONSTRAINTS_OID = "551d24";
  * The OIDs of the extensions that may be critical: key usage, subjectAltName, basic constraints, policies and
  * extended key usage.
  */
-const ALLOWED_CRITICAL_EXTENSION_OIDS = new Set(["551d0f", "551d11", BASIC_CONSTRAINTS_OID, "551d20", "551d25"]);
+const ALLOWED_CRITICAL_EXTENSION_OIDS = new Set([
+  "551d0f",
+  "551d11",
+  BASIC_CONSTRAINTS_OID,
+  "551d20",
+  "551d25",
+]);
 /**
  * Matches the OIDs of the accepted signature algorithms: RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and
  * Ed25519.
@@ -99,7 +105,9 @@ function isValidFor(certificate: X509Certificate, role: TlsRole): boolean {
   if ((certificate.publicKey.asymmetricKeyDetails?.modulusLength ?? Infinity) < RSA_BITS_MIN) return false;
   const { extensions } = parseCertificateFields(certificate);
   if (extensions.has(NAME_CONSTRAINTS_OID) || extensions.has(POLICY_CONSTRAINTS_OID)) return false;
-  return [...extensions].every(([id, { isCritical }]) => !isCritical || ALLOWED_CRITICAL_EXTENSION_OIDS.has(id));
+  return [...extensions].every(
+    ([id, { isCritical }]) => !isCritical || ALLOWED_CRITICAL_EXTENSION_OIDS.has(id),
+  );
 }
 
 function isSignedBy(certificate: X509Certificate, ca: X509Certificate): boolean {

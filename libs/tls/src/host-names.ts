@@ -17,7 +17,10 @@ export function isForHost(certificate: X509Certificate, host: string): boolean {
   return names.includes(`dns:${name}`) || names.includes(`dns:${wildcardName}`);
 }
 
-/** Verifies a server's host name. Quorate's command line tool and the client library use this check. A match in subjectAltName is accepted, and so is a match in the common name, as in Node. */
+/**
+ * Verifies a server's host name. Quorate's command line tool and the client library use this check. A match
+ * in subjectAltName is accepted, and so is a match in the common name, as in Node.
+ */
 export function isForServer(certificate: X509Certificate, host: string): boolean {
   return (
     isForHost(certificate, host) || checkServerIdentity(host, certificate.toLegacyObject()) === undefined

@@ -9,7 +9,10 @@ export interface Revocations {
    * hexadecimal.
    */
   readonly serialsByIssuer: ReadonlyMap<string, ReadonlySet<string>>;
-  /** The time by which the CA must publish the next CRL, as the earliest of the CRLs states it; `undefined` if no CRL states such a time. */
+  /**
+   * The time by which the CA must publish the next CRL, as the earliest of the CRLs states it; `undefined` if
+   * no CRL states such a time.
+   */
   readonly nextUpdate: Date | undefined;
 }
 

@@ -47,7 +47,12 @@ export class TlsDialer {
     this.#verifier = new TlsVerifier(options, dependencies, ca ? { ca: [...new Set(ca)] } : {});
   }
 
-  /** Opens a TLS connection to `target.host`. If `target` has a unix socket path or an existing socket, the connection uses that, and `host` is only the name to verify. Write nothing before `onConnected` is called. If the server's certificate is refused, the socket is destroyed with a {@link ServerRefusedError} instead. */
+  /**
+   * Opens a TLS connection to `target.host`. If `target` has a unix socket path or an existing socket, the
+   * connection uses that, and `host` is only the name to verify. Write nothing before `onConnected` is
+   * called. If the server's certificate is refused, the socket is destroyed with a {@link ServerRefusedError}
+   * instead.
+   */
   connect(target: DialTarget, onConnected: () => void): TLSSocket {
     const socket = this.inspect(target, (refusal) => {
       if (refusal === undefined) onConnected();

@@ -39,7 +39,11 @@ export interface TlsDependencies extends TlsVerifierDependencies {
   readonly opened: (socket: Socket) => void;
 }
 
-/** The internals of a server's TLS socket. Node's `tls.Server` normally uses them, but here `TlsTermination` does that work. `tls.Server` itself is unsuitable: it discards the client's certificate chain, and trusts only root CAs. */
+/**
+ * The internals of a server's TLS socket. Node's `tls.Server` normally uses them, but here `TlsTermination`
+ * does that work. `tls.Server` itself is unsuitable: it discards the client's certificate chain, and trusts
+ * only root CAs.
+ */
 interface ServerSocket extends TLSSocket {
   readonly ssl: { verifyError(): NodeJS.ErrnoException | null };
   secureConnecting: boolean;
@@ -75,7 +79,9 @@ export class TlsTermination {
     const { clientCertificates, files } = options;
     this.#verifier = new TlsVerifier(options, dependencies, {
       honorCipherOrder: true,
-      // A client presents its certificate chain only in a full handshake, and must not change the chain later. So renegotiation is disabled. With mTLS, session tickets are disabled too, because they skip the full handshake.
+      // A client presents its certificate chain only in a full handshake, and must not change the chain
+      // later. So renegotiation is disabled. With mTLS, session tickets are disabled too, because they skip
+      // the full handshake.
       secureOptions:
         constants.SSL_OP_NO_RENEGOTIATION | (clientCertificates ? constants.SSL_OP_NO_TICKET : 0),
       sessionIdContext: "quorate",
@@ -132,7 +138,8 @@ export class TlsTermination {
       closeTimer = startTimer(ALERT_READ_GRACE_MS, () => socket.destroy());
     });
     const acceptConnection = (): void => {
-      // The connection may have been closed meanwhile. For example, its certificate may be revoked while a DNS lookup checks the peer's address.
+      // The connection may have been closed meanwhile. For example, its certificate may be revoked while a
+      // DNS lookup checks the peer's address.
       if (isAcceptedOrRefused || socket.destroyed) return;
       isAcceptedOrRefused = true;
       closeTimer.cancel();

@@ -36,7 +36,10 @@ export interface TlsVerifierDependencies {
   /** Logs reloaded certificates, and why connections are refused or closed. */
   readonly logger?:
     Record<"info" | "warn", (message: string, fields?: Record<string, unknown>) => void> | undefined;
-  /** Called when a new CRL revokes a certificate that was accepted earlier. The certificate's connections are closed before the call. The call also happens if the certificate has no open connection. */
+  /**
+   * Called when a new CRL revokes a certificate that was accepted earlier. The certificate's connections are
+   * closed before the call. The call also happens if the certificate has no open connection.
+   */
   readonly revoked?: (() => void) | undefined;
 }
 
@@ -59,7 +62,10 @@ export type TlsVerdict =
   | { readonly reason: string; readonly certificate?: undefined }
   | { readonly reason?: undefined; readonly certificate: X509Certificate };
 
-/** How many accepted certificate chains are remembered, to check them against later CRLs. A cluster's members and applications use fewer chains than this at one time. The oldest chains are forgotten first. */
+/**
+ * How many accepted certificate chains are remembered, to check them against later CRLs. A cluster's members
+ * and applications use fewer chains than this at one time. The oldest chains are forgotten first.
+ */
 const ACCEPTED_CHAINS_MAX = 4096;
 const FILE_POLL_MS = 500;
 

@@ -32,11 +32,17 @@ export async function trialHandshake(
         if (reason !== undefined) resolve(reason);
       };
       new TlsTermination(
-        { ...(isClient ? peerOptions : certificateOwnerOptions), ...TLS_VERSION_RANGE, clientCertificates: isClient },
+        {
+          ...(isClient ? peerOptions : certificateOwnerOptions),
+          ...TLS_VERSION_RANGE,
+          clientCertificates: isClient,
+        },
         { now, logger: { info: () => undefined, warn }, opened: () => isClient && resolve(undefined) },
       ).accept(serverEnd);
       new TlsDialer(
-        isClient ? { ...certificateOwnerOptions, expects: "anybody" } : { ...peerOptions, expects: "any-host" },
+        isClient
+          ? { ...certificateOwnerOptions, expects: "anybody" }
+          : { ...peerOptions, expects: "any-host" },
         {},
       )
         .connect({ socket: clientEnd }, () => !isClient && resolve(undefined))

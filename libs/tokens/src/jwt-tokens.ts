@@ -151,7 +151,11 @@ export class JwtTokens implements TokenProvider {
     }
   }
 
-  /** Returns the value of the JWT claim `cluster`, which starts with the cluster id. Clusters that were bootstrapped with the same flags have the same id. So the value also contains a hash of the cluster's token key (its random key for signing simple tokens). */
+  /**
+   * Returns the value of the JWT claim `cluster`, which starts with the cluster id. Clusters that were
+   * bootstrapped with the same flags have the same id. So the value also contains a hash of the cluster's
+   * token key (its random key for signing simple tokens).
+   */
   #clusterClaim({ tokenKey }: AuthState): string {
     if (this.#cachedTokenKeyHash.tokenKey !== tokenKey) {
       const hash = createHash("sha256").update(tokenKey).digest("hex").slice(0, KEY_HASH_CHARACTERS);

@@ -55,7 +55,8 @@ export class SimpleTokens implements TokenProvider {
     { isSession } = { isSession: false },
   ): { readonly token: string } {
     const issuedAt = this.dependencies.now();
-    // A session token is valid only while some process remembers a use of it. So it gets a negative issue time, which makes it count as expired at any process that has no record of its use.
+    // A session token is valid only while some process remembers a use of it. So it gets a negative issue
+    // time, which makes it count as expired at any process that has no record of its use.
     const encodedIssueTime = isSession ? -issuedAt : issuedAt;
     const claims = [
       Buffer.from(name).toString("base64url"),
@@ -64,7 +65,8 @@ export class SimpleTokens implements TokenProvider {
     ];
     const signedText = `${claims.join(".")}-${formatClusterId(this.dependencies)}`;
     const signature = signatureOf(tokenKey, signedText);
-    // Other processes are told the token's age. The issue time in the token comes from this machine's clock, whereas the age doesn't depend on synchronized clocks.
+    // Other processes are told the token's age. The issue time in the token comes from this machine's clock,
+    // whereas the age doesn't depend on synchronized clocks.
     this.#uses.recordIssue(tokenIdOf(signature), issuedAt);
     return { token: `${signedText}.${signature.toString("base64url")}` };
   }

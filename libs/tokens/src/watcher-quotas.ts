@@ -179,12 +179,15 @@ export class WatcherQuotas {
       const usedCount = openAndReservedCounts.get(user) ?? 0;
       const fitsQuota = usedCount + count <= limit;
       if (fitsQuota) openAndReservedCounts.set(user, usedCount + count);
-      // The refusal is deferred if a process with watchers of this user hasn't responded. That process may have just exited, and the new watcher may replace one of that process's watchers. A wrong refusal is costly, because clients don't retry a refused watch.
+      // The refusal is deferred if a process with watchers of this user hasn't responded. That process may
+      // have just exited, and the new watcher may replace one of that process's watchers. A wrong refusal is
+      // costly, because clients don't retry a refused watch.
       else if ([...awaited].some((id) => this.#peers.get(id)?.counts.has(user) === true)) {
         deferredReservations.push(reservation);
         continue;
       }
-      // The usage for the error message. It leaves out other pending reservations that exceed the limit, because they will be refused too.
+      // The usage for the error message. It leaves out other pending reservations that exceed the limit,
+      // because they will be refused too.
       const reportedUsage = Math.min(usedCount, Math.max(limit, openCounts.get(user) ?? 0));
       done(
         fitsQuota ? undefined : { prefix: EMPTY_BYTES, user, name: "watchers", limit, use: reportedUsage },
@@ -199,7 +202,10 @@ export class WatcherQuotas {
     this.#startRound();
   }
 
-  /** Sums each user's open watchers over all live processes. Optionally adds the pending reservations of the processes that have priority over this one, which are those with a lower id. */
+  /**
+   * Sums each user's open watchers over all live processes. Optionally adds the pending reservations of the
+   * processes that have priority over this one, which are those with a lower id.
+   */
   #totalsByUser(withPriorReservations: boolean): Map<string, number> {
     const totals = new Map(this.dependencies.countOpenWatchers());
     for (const [id, { counts }] of this.#livePeers())
@@ -259,7 +265,9 @@ export class WatcherQuotas {
     );
     const watchers = { ...extraFields, sender: this.id, hasLimits: this.#hasLimits, users };
     this.#heartbeatTimer?.cancel();
-    this.#heartbeatTimer = this.isActive ? clock.setTimer(HEARTBEAT_INTERVAL_MS, () => this.#publish({})) : undefined;
+    this.#heartbeatTimer = this.isActive
+      ? clock.setTimer(HEARTBEAT_INTERVAL_MS, () => this.#publish({}))
+      : undefined;
     transport.publish(subjects.tokenUses, TokenUsesMessage.encode({ watchers }).finish());
   }
 }

@@ -27,11 +27,17 @@ export interface BrokerAccess extends Pick<
   NatsTransportOptions,
   "servers" | "user" | "pass" | "authenticator" | "credentialsFile" | "tls"
 > {
-  /** The part of a NATS subject that identifies the user's inboxes (the inbox token), or `undefined` for an anonymous user. */
+  /**
+   * The part of a NATS subject that identifies the user's inboxes (the inbox token), or `undefined` for an
+   * anonymous user.
+   */
   readonly login: string | undefined;
 }
 
-/** How many characters of a user's public key go into the subjects of the user's inboxes. That many are enough to be unique. */
+/**
+ * How many characters of a user's public key go into the subjects of the user's inboxes. That many are enough
+ * to be unique.
+ */
 const INBOX_TOKEN_LENGTH = 16;
 /** The size limit of a credentials file. A broker would not accept a larger JWT anyway. */
 const CREDENTIALS_BYTES_MAX = 2 ** 20;
@@ -217,7 +223,9 @@ function readCredentialsFile(path: string): string {
 function parseUserKey(content: string, path: string): UserKey {
   const lines = content.split("\n").map((line) => line.trim());
   const candidateSeedLines = lines.length === 1 || USER_JWT.test(content) ? lines : [];
-  const key = candidateSeedLines.map((line) => UserKey.ofSeed(line)).find((candidate) => candidate !== undefined);
+  const key = candidateSeedLines
+    .map((line) => UserKey.ofSeed(line))
+    .find((candidate) => candidate !== undefined);
   if (key === undefined)
     throw new BrokerAccessError(
       `${path} contains no user credentials: it must have the seed of an nkey (SU...) or USER:PASSWORD in one line, or be a creds file from nsc`,

@@ -46,7 +46,10 @@ export class BrokerPings {
     private readonly clock: Clock,
   ) {}
 
-  /** True if at least one connection is up, and the broker has answered all pings except possibly the latest of each connection. */
+  /**
+   * True if at least one connection is up, and the broker has answered all pings except possibly the latest
+   * of each connection.
+   */
   get haveResponses(): boolean {
     const connected = this.#connectedPingStates();
     return connected.length > 0 && connected.every(({ unanswered }) => unanswered <= 1);

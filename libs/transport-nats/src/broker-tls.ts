@@ -35,9 +35,17 @@ const TLS_FLAGS = {
   key: "--broker-key-file",
   trustedCa: "--broker-trusted-ca-file",
 };
-/** How long to wait for a broker's plaintext INFO. If none arrives, the client tries a TLS handshake, which a broker with `handshake_first` expects before its INFO. The handshake isn't tried earlier, because ordinary brokers log it as an error. */
+/**
+ * How long to wait for a broker's plaintext INFO. If none arrives, the client tries a TLS handshake, which a
+ * broker with `handshake_first` expects before its INFO. The handshake isn't tried earlier, because ordinary
+ * brokers log it as an error.
+ */
 const INFO_WAIT_MS = 200;
-/** Replaces `INFO_WAIT_MS` during a reconnect to brokers that have so far sent their INFO before the TLS handshake. This wait is longer, because brokers are busy after a failure, and needless handshakes add to their load. */
+/**
+ * Replaces `INFO_WAIT_MS` during a reconnect to brokers that have so far sent their INFO before the TLS
+ * handshake. This wait is longer, because brokers are busy after a failure, and needless handshakes add to
+ * their load.
+ */
 const RECONNECT_INFO_WAIT_MS = 1000;
 /** Matches OpenSSL's error codes for a peer that sends plain text instead of TLS. */
 const PLAINTEXT_ERROR_CODE = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)/;
@@ -124,12 +132,18 @@ export class BrokerTls {
     return this.#clientCertificate.problem ?? this.#trustedCas.problem ?? expiryMessage;
   }
 
-  /** A TLS context with this client's certificate but no CA. It serves for test connections, which don't verify the broker's certificate. */
+  /**
+   * A TLS context with this client's certificate but no CA. It serves for test connections, which don't
+   * verify the broker's certificate.
+   */
   get ownContext(): SecureContext {
     return createEtcdSecureContext(this.#clientCertificate.newest);
   }
 
-  /** Records that the last attempt to connect has succeeded, so the brokers accept the client certificate that it used. */
+  /**
+   * Records that the last attempt to connect has succeeded, so the brokers accept the client certificate that
+   * it used.
+   */
   accept(): void {
     this.#clientCertificate.accept();
   }
@@ -144,9 +158,12 @@ export class BrokerTls {
   }
 
   /**
-   * Detects whether the brokers have `handshake_first` (TLS handshake before INFO). Runs in parallel with a connection attempt.
+   * Detects whether the brokers have `handshake_first` (TLS handshake before INFO). Runs in parallel with a
+   * connection attempt.
    *
-   * If only some brokers have that setting, this client starts with the handshake. A broker without the setting refuses an early handshake at once. In contrast, waiting for an INFO that never comes costs a timeout.
+   * If only some brokers have that setting, this client starts with the handshake. A broker without the
+   * setting refuses an early handshake at once. In contrast, waiting for an INFO that never comes costs a
+   * timeout.
    *
    * @returns True if the running attempt uses the wrong order of handshake and INFO. Later attempts use the
    *   right one. Never rejects.
@@ -173,9 +190,13 @@ export class BrokerTls {
   }
 
   /**
-   * Decides whether the TLS handshake or the INFO comes first. `servers` are the brokers that answered a handshake in plain text, and the first line of each tells why. An ordinary broker sends an INFO. A broker with `handshake_first` sends an error, because it is at `max_connections`.
+   * Decides whether the TLS handshake or the INFO comes first. `servers` are the brokers that answered a
+   * handshake in plain text, and the first line of each tells why. An ordinary broker sends an INFO. A broker
+   * with `handshake_first` sends an error, because it is at `max_connections`.
    *
-   * Without this check, a wrong guess could last forever. The client's own attempt, which waits for an INFO, takes the broker's last free connection. So the broker refuses the test handshake of `detectHandshakeOrder`.
+   * Without this check, a wrong guess could last forever. The client's own attempt, which waits for an INFO,
+   * takes the broker's last free connection. So the broker refuses the test handshake of
+   * `detectHandshakeOrder`.
    */
   async #detectOrderFromFirstLines(servers: readonly string[], options: FirstLineOptions): Promise<void> {
     const lines = await Promise.all(

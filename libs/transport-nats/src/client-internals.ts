@@ -4,7 +4,11 @@ import { TransportConfigurationError } from "./errors";
 import type { BrokerAddress } from "./options";
 import { reserveSplitPayloads, type PayloadParser } from "./split-payload";
 
-/** The non-public parts of the `nats` package that Quorate needs. Their presence is checked when connecting. This code is written for version 2.29.3, which is pinned: read `nats-base-client/protocol.js` again before an upgrade. */
+/**
+ * The non-public parts of the `nats` package that Quorate needs. Their presence is checked when connecting.
+ * This code is written for version 2.29.3, which is pinned: read `nats-base-client/protocol.js` again before
+ * an upgrade.
+ */
 export interface ClientInternals {
   /** True from a completed handshake until the socket ends. The library's public API doesn't expose this. */
   readonly connected: boolean;
@@ -19,7 +23,11 @@ export interface ClientInternals {
    * would report the event several event loop turns later.
    */
   onStatus(listener: (status: Status) => void): void;
-  /** Registers a listener for the text of each `-ERR` from the broker. The listener runs before the library emits its status event. That event has only an error code, which doesn't tell which of the broker's limits was exceeded. */
+  /**
+   * Registers a listener for the text of each `-ERR` from the broker. The listener runs before the library
+   * emits its status event. That event has only an error code, which doesn't tell which of the broker's
+   * limits was exceeded.
+   */
   onError(listener: (text: string) => void): void;
   /**
    * Registers a listener for the broker's pings. The library answers pings without emitting a status event.
@@ -39,7 +47,10 @@ export interface ClientInternals {
   endAbandonedAttempts(): void;
   /** Restores servers that the library removed because they did not answer its first attempt to connect. */
   restoreServers(servers: readonly string[]): void;
-  /** Copies the TLS server name of `first`, the broker of the initial connection, to the brokers that were learned by gossip. By itself, the library knows a server name only if it has connected by that name. */
+  /**
+   * Copies the TLS server name of `first`, the broker of the initial connection, to the brokers that were
+   * learned by gossip. By itself, the library knows a server name only if it has connected by that name.
+   */
   setTlsServerNames(first: BrokerAddress): void;
   /** The brokers that the library may connect to, including those that a broker announced. */
   readonly servers: readonly BrokerAddress[];
@@ -270,7 +281,10 @@ export function guardDiscovery(service: Service, accepts: (request: Msg) => bool
 }
 
 interface RawMessage {
-  /** The parsed `MSG` or `HMSG` line. `hdr` is the offset in `_rdata` at which the headers end, or -1 if there are none. */
+  /**
+   * The parsed `MSG` or `HMSG` line. `hdr` is the offset in `_rdata` at which the headers end, or -1 if there
+   * are none.
+   */
   readonly _msg: { readonly hdr: number };
   /** The message's raw bytes: the headers, then the payload. */
   readonly _rdata: Uint8Array;

@@ -100,7 +100,10 @@ class PermissionMonitor {
     else this.denied?.(error);
   };
 
-  /** Tests this process's permissions: publishes an empty message to each subject in `needs.probes`, and throws if the broker denies one. The broker reports a denial before it answers the `flush` that follows. */
+  /**
+   * Tests this process's permissions: publishes an empty message to each subject in `needs.probes`, and
+   * throws if the broker denies one. The broker reports a denial before it answers the `flush` that follows.
+   */
   async probe(transport: Transport): Promise<void> {
     if (this.needs === undefined) return;
     this.#denialsDuringProbe = [];
@@ -122,7 +125,10 @@ class PermissionMonitor {
 
 /** The permissions that a process needs. Subjects may have wildcards. */
 export interface BrokerNeeds {
-  /** The subjects to which the process publishes. A denial on them stops the process, so they must not match a reply subject that a client can choose. */
+  /**
+   * The subjects to which the process publishes. A denial on them stops the process, so they must not match a
+   * reply subject that a client can choose.
+   */
   readonly publish: readonly string[];
   /** The subjects to which the process subscribes, each either exactly or as a wider pattern. */
   readonly subscribe: readonly string[];
@@ -133,7 +139,11 @@ export interface BrokerNeeds {
   readonly probes: readonly string[];
 }
 
-/** Matches the subject of the process's inbox subscription, for any broker user. An inbox subject identifies its user, and renewed credentials may belong to another user than the one for which `BrokerNeeds` was built. */
+/**
+ * Matches the subject of the process's inbox subscription, for any broker user. An inbox subject identifies
+ * its user, and renewed credentials may belong to another user than the one for which `BrokerNeeds` was
+ * built.
+ */
 const OWN_INBOX_SUBSCRIPTION = /\.inbox\.[^.]+\.[^.]+\.\*\.\*$/;
 
 type Denial = Extract<TransportNotice, { readonly kind: "permission-denied" }>;

@@ -90,7 +90,9 @@ export class BrokerDeniedError extends Error {
   }
 }
 
-/** A subject or reply subject can't be sent in the NATS protocol: it is empty, too long, or contains a space. */
+/**
+ * A subject or reply subject can't be sent in the NATS protocol: it is empty, too long, or contains a space.
+ */
 export class UnsendableSubjectError extends Error {
   override readonly name = "UnsendableSubjectError";
   readonly code = "unsendable-subject";

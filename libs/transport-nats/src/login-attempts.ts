@@ -25,7 +25,10 @@ const TOLERATED_REFUSALS = 3;
  * each refusal.
  */
 const RETRY_AFTER_REFUSAL_MS = 500;
-/** The minimum interval between rechecks. A recheck reads the credential files again, or probes whether the brokers expect the TLS handshake first. This interval doesn't limit the login attempts themselves. */
+/**
+ * The minimum interval between rechecks. A recheck reads the credential files again, or probes whether the
+ * brokers expect the TLS handshake first. This interval doesn't limit the login attempts themselves.
+ */
 const RECHECK_INTERVAL_MS = 1000;
 
 /**
@@ -38,7 +41,10 @@ export class LoginAttempts {
   #refusedLoginCount = 0;
   #lastReportedReason: string | undefined;
   #lastRecheckAt = -Infinity;
-  /** Aborts the running check of whether the brokers expect the TLS handshake before their INFO. `undefined` if no check runs. */
+  /**
+   * Aborts the running check of whether the brokers expect the TLS handshake before their INFO. `undefined`
+   * if no check runs.
+   */
   #handshakeOrderDetection: AbortController | undefined;
   /** The TLS options that were given to the library, which reads them again for each attempt. */
   #tlsOptions: { servername?: string } | undefined;
@@ -90,7 +96,8 @@ export class LoginAttempts {
 
   /** Records that a login has succeeded, and resets the tracking of failures. */
   succeeded(): void {
-    delete this.#tlsOptions?.servername; // the TLS server name applied only to the broker of the initial connection
+    // The TLS server name applied only to the broker of the initial connection.
+    delete this.#tlsOptions?.servername;
     this.options.credentialsFile?.accept();
     this.options.tls?.accept();
     this.#refusedLoginCount = 0;
@@ -155,7 +162,10 @@ export class LoginAttempts {
     return isOrderWrong;
   }
 
-  /** Returns true, and records the time, if `RECHECK_INTERVAL_MS` has passed since the credential files or the handshake order were last checked. */
+  /**
+   * Returns true, and records the time, if `RECHECK_INTERVAL_MS` has passed since the credential files or the
+   * handshake order were last checked.
+   */
   #tryStartRecheck(): boolean {
     const now = this.clock.now();
     if (now - this.#lastRecheckAt < RECHECK_INTERVAL_MS) return false;

@@ -43,7 +43,10 @@ export class NatsMessage implements LinkMessage {
   }
 }
 
-/** Converts headers to the header object of the `nats` package. That object has its own `encode` method. So it also works with a connection that a newer NATS client package has created. */
+/**
+ * Converts headers to the header object of the `nats` package. That object has its own `encode` method. So it
+ * also works with a connection that a newer NATS client package has created.
+ */
 export function toNatsHeaders(headers: Headers): MsgHdrs {
   const natsHeaders = newHeaders();
   for (const [name, value] of Object.entries(headers)) natsHeaders.set(name, value);

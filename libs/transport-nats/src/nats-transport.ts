@@ -150,7 +150,8 @@ export async function dial(
         wasLoginRefused = true;
       }
       lastError = error;
-      // With `first`, the caller has chosen one broker, and decides itself when to try again. So don't retry here.
+      // With `first`, the caller has chosen one broker, and decides itself when to try again. So don't retry
+      // here.
       if (options.first !== undefined) deadline = 0;
       tlsError ??= toTlsError(error);
       void connecting.then((lateConnection) => lateConnection.close()).catch(() => {});

@@ -14,7 +14,10 @@ export interface CredentialsFile {
   refresh(): boolean;
   /** Records that the last login has succeeded. */
   accept(): void;
-  /** Adapts an inbox prefix to rotated credentials, which may belong to another user. `initialPrefix` is the prefix of the file's original user. Returns the prefix of the user who logged in last. */
+  /**
+   * Adapts an inbox prefix to rotated credentials, which may belong to another user. `initialPrefix` is the
+   * prefix of the file's original user. Returns the prefix of the user who logged in last.
+   */
   inboxPrefix(initialPrefix: string): string;
   /** Explains why the broker may have refused the credentials, for error messages. */
   whyRefused(): string;
@@ -63,7 +66,10 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   readonly inboxTag?: string;
   /** Milliseconds between pings to the broker. Default 500. */
   readonly pingIntervalMs?: number;
-  /** The maximum number of unanswered pings. If this many are unanswered when the next ping is due, the connection is closed. Default 2. */
+  /**
+   * The maximum number of unanswered pings. If this many are unanswered when the next ping is due, the
+   * connection is closed. Default 2.
+   */
   readonly pingOutMax?: number;
   /**
    * Milliseconds between attempts to reconnect, plus a random time of up to the same length. Attempts never
@@ -89,7 +95,8 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   /**
    * Called instead of closing the connection when pings stay unanswered.
    *
-   * Setting this option also declares, at login, that the client chooses its broker itself. A member that has lost its quorum doesn't disconnect such a client.
+   * Setting this option also declares, at login, that the client chooses its broker itself. A member that has
+   * lost its quorum doesn't disconnect such a client.
    */
   readonly onUnresponsive?: (() => void) | undefined;
   /**
@@ -120,7 +127,10 @@ const HEADER_BYTES_MAX = 4096;
 /** The longest delay of Node's timers: 24.8 days. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
-/** Returns the smallest `max_payload` that the broker must have: the size of one fragment of a large message, plus its headers. */
+/**
+ * Returns the smallest `max_payload` that the broker must have: the size of one fragment of a large message,
+ * plus its headers.
+ */
 export function neededPayloadBytes(options: NatsTransportOptions): number {
   return (options.fragmentBytes ?? DEFAULT_FRAGMENT_BYTES) + HEADER_BYTES_MAX;
 }

@@ -45,10 +45,7 @@ export function explainFailedReconnects(
   let attemptedServer: string | undefined;
   const probedAtByServer = new Map<string, number>();
   const probeForRefusal = async (server: string | undefined): Promise<void> => {
-    if (
-      server === undefined ||
-      clock.now() - (probedAtByServer.get(server) ?? -Infinity) < PROBE_INTERVAL_MS
-    )
+    if (server === undefined || clock.now() - (probedAtByServer.get(server) ?? -Infinity) < PROBE_INTERVAL_MS)
       return;
     probedAtByServer.set(server, clock.now());
     const refusalText = await readRefusal(server);
@@ -61,7 +58,8 @@ export function explainFailedReconnects(
     // With `handshake_first`, the library exposes no socket after a failed handshake, so `receivedBytes` is 0
     // even if the broker responded.
     const mayHaveResponded = internals.receivedBytes > 0 || tls?.isHandshakeFirst === true;
-    if (type === Events.Disconnect || (isNextAttempt && mayHaveResponded)) void probeForRefusal(attemptedServer);
+    if (type === Events.Disconnect || (isNextAttempt && mayHaveResponded))
+      void probeForRefusal(attemptedServer);
     if (isNextAttempt) attemptedServer = data as string;
     if (type === Events.Error || type === Events.Reconnect) attemptedServer = undefined;
     if (type === Events.Reconnect) probedAtByServer.clear();

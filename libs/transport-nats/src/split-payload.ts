@@ -7,7 +7,9 @@ interface PartialPayload {
 
 export interface PayloadParser {
   parse(chunk: Uint8Array): void;
-  /** The arguments, such as the payload size, of the message that is being parsed. `ma` is the library's name. */
+  /**
+   * The arguments, such as the payload size, of the message that is being parsed. `ma` is the library's name.
+   */
   readonly ma?: { readonly size: number } | undefined;
   /** The bytes of the payload that have arrived so far. Set only while the payload is incomplete. */
   msgBuf?: PartialPayload | undefined;

@@ -38,9 +38,12 @@ export function withTlsHint(cause: unknown, hasTls: boolean): unknown {
     ? CLIENT_CERTIFICATE_ADVICE
     : "the broker hangs, or has handshake_first and needs a tls:// address";
   if (cause instanceof NoResponseError || (cause instanceof NatsError && cause.code === ErrorCode.Timeout))
-    return new Error(`no answer in time; perhaps ${likelyCause}; or the account is at its limit of connections`, {
-      cause,
-    });
+    return new Error(
+      `no answer in time; perhaps ${likelyCause}; or the account is at its limit of connections`,
+      {
+        cause,
+      },
+    );
   return wasClosedWithoutResponse(cause)
     ? new Error(`the connection was closed without an answer; perhaps ${likelyCause}`, { cause })
     : cause;

@@ -2,7 +2,10 @@ import { subjectMatches } from "@quorate/transport";
 
 /** Matches the tag in a user's JWT that specifies the user's token in inbox subjects. */
 const INBOX_TAG = /^quorate-inbox:([\w-]{1,64})$/;
-/** Matches a permission to subscribe to a user's inboxes. Captures the prefix of all inboxes, and the user's token. */
+/**
+ * Matches a permission to subscribe to a user's inboxes. Captures the prefix of all inboxes, and the user's
+ * token.
+ */
 const INBOX_PERMISSION = /^((?:q|quorate)\.[^.]+\.inbox)\.([\w%-]+)\.>$/;
 
 interface UserClaims {

@@ -16,9 +16,11 @@ import type {
  */
 export interface BrokerLink {
   /**
-   * The prefix of this client's private subjects, such as `_INBOX.x`, without a dot at the end. No other client uses this prefix.
+   * The prefix of this client's private subjects, such as `_INBOX.x`, without a dot at the end. No other
+   * client uses this prefix.
    *
-   * The prefix changes if the link logs in as another user. To signal the change, the link reports the status "disconnected" once more.
+   * The prefix changes if the link logs in as another user. To signal the change, the link reports the status
+   * "disconnected" once more.
    */
   readonly inbox: string;
   readonly connected: boolean;
@@ -81,7 +83,10 @@ export interface BrokerLink {
   serve(definition: LinkServiceDefinition): Promise<LinkServiceHandle>;
   /** @throws {NotConnectedError} */
   flush(): Promise<void>;
-  /** Delivers the messages that have arrived, writes those that `send` has accepted, and then closes. Idempotent. */
+  /**
+   * Delivers the messages that have arrived, writes those that `send` has accepted, and then closes.
+   * Idempotent.
+   */
   close(): Promise<void>;
 }
 
@@ -107,7 +112,10 @@ export interface LinkMessage extends InboundMessage {
 
 export interface LinkServiceDefinition extends Omit<ServiceDefinition, "endpoints"> {
   readonly endpoints: readonly LinkEndpoint[];
-  /** Decides whether the link may respond to a NATS service discovery request (`$SRV.*`) on the reply subject `reply`. The link answers these requests itself. See `TransportCoreOptions`. */
+  /**
+   * Decides whether the link may respond to a NATS service discovery request (`$SRV.*`) on the reply subject
+   * `reply`. The link answers these requests itself. See `TransportCoreOptions`.
+   */
   readonly acceptsReply?: (reply: string, subject: string) => boolean;
 }
 

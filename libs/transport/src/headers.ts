@@ -27,13 +27,20 @@ export function encodedHeaderSize(headers: Headers | undefined): number {
   );
 }
 
-/** The name of the header by which a request's sender declares that it can reassemble a fragmented response. */
+/**
+ * The name of the header by which a request's sender declares that it can reassemble a fragmented response.
+ */
 const TAKES_PARTS_HEADER = "Quorate-Takes-Parts";
 
 /** The header of a request whose sender can reassemble a fragmented response. */
 export const TAKES_PARTS: Headers = { [TAKES_PARTS_HEADER]: "true" };
 
-/** Matches the reply subjects that {@link TransportCore} generates. They end with an inbox id of 22 characters, the token `r`, and the request's number. A service's inbox id has the prefix `service-`. The reply subjects of other NATS clients don't match, because there the random id is one of the last two tokens. */
+/**
+ * Matches the reply subjects that {@link TransportCore} generates. They end with an inbox id of 22
+ * characters, the token `r`, and the request's number. A service's inbox id has the prefix `service-`. The
+ * reply subjects of other NATS clients don't match, because there the random id is one of the last two
+ * tokens.
+ */
 const TRANSPORT_CORE_REPLY_SUBJECT = /\.(?:service-)?[0-9A-Z]{22}\.r\.[0-9a-z]{1,11}$/;
 
 /**

@@ -26,9 +26,12 @@ interface Registration {
 }
 
 /**
- * Connects services that run in the same process. Messages to subjects that only this process subscribes to bypass the broker, and so do their responses. This saves the hops to and from the broker, and the copies. A parcel (a message passed as an object) is not even encoded.
+ * Connects services that run in the same process. Messages to subjects that only this process subscribes to
+ * bypass the broker, and so do their responses. This saves the hops to and from the broker, and the copies. A
+ * parcel (a message passed as an object) is not even encoded.
  *
- * A service that has lost its broker connection can't send through this class either. So a service can reach either all other services or none.
+ * A service that has lost its broker connection can't send through this class either. So a service can reach
+ * either all other services or none.
  */
 export class ProcessExchange implements DirectLinkProvider {
   readonly #receiversBySubject = new Map<string, Registration>();
@@ -102,7 +105,10 @@ function register(
   };
 }
 
-/** A link that delivers messages in memory if their receiver is in the same process, and uses the wrapped link otherwise. */
+/**
+ * A link that delivers messages in memory if their receiver is in the same process, and uses the wrapped link
+ * otherwise.
+ */
 class ColocatedLink extends LinkLayer implements BrokerLink {
   readonly #localSubscriptions = new Set<Subscription>();
 

@@ -9,12 +9,17 @@ export function hasWildcard(pattern: string): boolean {
 
 /** The maximum size of a NATS protocol line, not counting its subject and reply subject. */
 const LINE_OVERHEAD_BYTES = 96;
-/** The maximum size of subject and reply subject together. The broker limits a protocol line to 4096 bytes. */
+/**
+ * The maximum size of subject and reply subject together. The broker limits a protocol line to 4096 bytes.
+ */
 const SUBJECTS_BYTES_MAX = 4096 - LINE_OVERHEAD_BYTES;
 const MALFORMED_SUBJECT_PATTERN = /[\s\0]|^\.|\.\.|\.$/;
 
 /**
- * True if a message can be sent to `subject`, which becomes a word in a line of the NATS protocol. A subject with a space or a line break would inject commands: the broker would read the rest as coming from this client. A subject that is too long makes the broker close the connection. A subject with an empty token is denied.
+ * True if a message can be sent to `subject`, which becomes a word in a line of the NATS protocol. A subject
+ * with a space or a line break would inject commands: the broker would read the rest as coming from this
+ * client. A subject that is too long makes the broker close the connection. A subject with an empty token is
+ * denied.
  *
  * @param reply The reply subject, which is in the same line.
  */

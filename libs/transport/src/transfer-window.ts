@@ -1,7 +1,10 @@
 import type { Clock } from "@quorate/base";
 import type { RequestResult } from "./transport";
 
-/** The target for the time that all in-flight parts of a large transfer need to cross the network link. The flow-control window is sized to meet it, because parts in flight delay all other messages on the link. */
+/**
+ * The target for the time that all in-flight parts of a large transfer need to cross the network link. The
+ * flow-control window is sized to meet it, because parts in flight delay all other messages on the link.
+ */
 const WINDOW_TRANSIT_TARGET_MS = 500;
 /**
  * The maximum timeout of a request for one part. The sender forgets a transfer if it gets no request for a
@@ -48,7 +51,9 @@ export class TransferWindow {
           options.windowMax,
           Math.max(1, Math.round((window * WINDOW_TRANSIT_TARGET_MS) / tookMs)),
         );
-        // A request that timed out may mean an outage. The end of an outage must be noticed soon, so in this case the next timeout grows only a little. Only a late response proves that the link is slow, and allows a long timeout.
+        // A request that timed out may mean an outage. The end of an outage must be noticed soon, so in this
+        // case the next timeout grows only a little. Only a late response proves that the link is slow, and
+        // allows a long timeout.
         const timeoutLimitMs =
           result.kind === "answer" ? PART_TIMEOUT_MS_MAX : Math.max(timeoutMs, 2 * options.timeoutMsMin);
         this.timeoutMs = Math.min(timeoutLimitMs, Math.max(options.timeoutMsMin, 2 * tookMs));

@@ -25,9 +25,11 @@ export interface Transport extends AsyncDisposable {
   isDirect(subject: string): boolean;
 
   /**
-   * Sends a message at most once. While disconnected, the message is dropped and not sent later, because a late Raft message is worse than none. `payload` may be reused after the call.
+   * Sends a message at most once. While disconnected, the message is dropped and not sent later, because a
+   * late Raft message is worse than none. `payload` may be reused after the call.
    *
-   * A payload above the broker's limit is fragmented. Only a response may be larger than `MESSAGE_BYTES_MAX`. The requester fetches such a response in parts, so its payload must not change after the call.
+   * A payload above the broker's limit is fragmented. Only a response may be larger than `MESSAGE_BYTES_MAX`.
+   * The requester fetches such a response in parts, so its payload must not change after the call.
    *
    * @returns False if the message was certainly dropped (disconnected, or too large). True doesn't mean that
    *   it arrives.
@@ -49,7 +51,10 @@ export interface Transport extends AsyncDisposable {
     sent: (isPayloadReusable: boolean) => void,
   ): boolean;
 
-  /** Sends a response that is read from `stream` while the requester fetches it. The transport closes the stream when it is done with it. If this method returns false, the caller must close the stream. */
+  /**
+   * Sends a response that is read from `stream` while the requester fetches it. The transport closes the
+   * stream when it is done with it. If this method returns false, the caller must close the stream.
+   */
   publishStream?(subject: string, stream: AnswerStream, options: Pick<PublishOptions, "headers">): boolean;
 
   /** Handlers run one at a time per transport, in order of arrival. Wildcards `*` and `>` work as in NATS. */
@@ -169,7 +174,8 @@ export interface SubscribeOptions {
  * The state that an instance of a service reports to its clients.
  *
  * - "ready": clients should stay with this instance.
- * - "spread": the instance works, but its capacity is limited. Each client should spread its requests over all instances.
+ * - "spread": the instance works, but its capacity is limited. Each client should spread its requests over
+ *   all instances.
  * - "unready": the instance runs, but lacks what most requests need. Any other instance is better.
  */
 export type InstanceState = "ready" | "spread" | "unready";
@@ -213,7 +219,10 @@ export interface RequestOptions {
   readonly lasting?: boolean;
 }
 
-/** The result of a request. Some failures have a field `brokerError`. It is the last error that the broker has reported on the connection, and may be the cause of the failure. */
+/**
+ * The result of a request. Some failures have a field `brokerError`. It is the last error that the broker has
+ * reported on the connection, and may be the cause of the failure.
+ */
 export type RequestResult =
   /** `payload` is borrowed and valid until the callback returns. */
   | {
@@ -266,11 +275,17 @@ export interface ServiceEndpoint {
   readonly subject: string;
   /** Metadata that NATS service discovery shows for the endpoint. */
   readonly metadata?: Readonly<Record<string, string>>;
-  /** Returns true while this endpoint may get requests straight from the clients that are connected to this process, instead of through the queue group. Default: never. */
+  /**
+   * Returns true while this endpoint may get requests straight from the clients that are connected to this
+   * process, instead of through the queue group. Default: never.
+   */
   readonly takesOwnClients?: (() => boolean) | undefined;
   /** Like `takesOwnClients`, but only for requests that need no quorum, such as serializable reads. */
   readonly takesOwnReads?: (() => boolean) | undefined;
-  /** If set, clients can also address this instance of the service directly, instead of through its queue group. */
+  /**
+   * If set, clients can also address this instance of the service directly, instead of through its queue
+   * group.
+   */
   readonly instance?: InstanceOptions | undefined;
   /**
    * Handles a request to the endpoint.

@@ -11,17 +11,26 @@ const READ_COST = 100;
  * are named after connections, and no connection has an empty name.
  */
 const FURTHEST_BEHIND_FLOW_NAME = "";
-/** The position of that reserved flow in the fair queue's tree of flows: a top-level branch of its own, beside "clients". */
+/**
+ * The position of that reserved flow in the fair queue's tree of flows: a top-level branch of its own, beside
+ * "clients".
+ */
 const FURTHEST_BEHIND_FLOW_PATH: FlowPath = ["oldest", "", ""];
 
 /**
- * Chooses the watcher for which past events are read next. Clients are scheduled fairly, by the number of events read for them. Within a connection, the watcher that is furthest behind is chosen.
+ * Chooses the watcher for which past events are read next. Clients are scheduled fairly, by the number of
+ * events read for them. Within a connection, the watcher that is furthest behind is chosen.
  *
- * A read also serves every other watcher that needs the same revisions. So half of the work goes to the watcher that is furthest behind of all. If many clients are behind, one pass through the history then serves them all, and they don't each read it again.
+ * A read also serves every other watcher that needs the same revisions. So half of the work goes to the
+ * watcher that is furthest behind of all. If many clients are behind, one pass through the history then
+ * serves them all, and they don't each read it again.
  */
 export class CatchUpScheduler {
   readonly #fairQueue = new FairQueue<string>();
-  /** For each flow that waits in the fair queue: its handle there (`ticket`), and its position in the tree of flows (`path`). */
+  /**
+   * For each flow that waits in the fair queue: its handle there (`ticket`), and its position in the tree of
+   * flows (`path`).
+   */
   readonly #ticketsByFlowName = new Map<
     string,
     { readonly ticket: Ticket<string>; readonly path: FlowPath }
@@ -54,7 +63,10 @@ export class CatchUpScheduler {
       if (this.#ticketsByFlowName.has(flowName)) continue;
       const path =
         flowName === FURTHEST_BEHIND_FLOW_NAME ? FURTHEST_BEHIND_FLOW_PATH : ["clients", ...stream.flow];
-      this.#ticketsByFlowName.set(flowName, { ticket: this.#fairQueue.push(path, flowName, READ_COST), path });
+      this.#ticketsByFlowName.set(flowName, {
+        ticket: this.#fairQueue.push(path, flowName, READ_COST),
+        path,
+      });
     }
     this.#chosenFlowName = this.#fairQueue.next?.item;
     return this.#chosenFlowName === undefined ? undefined : furthestBehindByFlow.get(this.#chosenFlowName);

@@ -62,7 +62,10 @@ export class DeliveryQueue {
     return items;
   }
 
-  /** Marks the deliveries up to `sequence` as acknowledged. Returns true if the queue was full before, and has room now. */
+  /**
+   * Marks the deliveries up to `sequence` as acknowledged. Returns true if the queue was full before, and has
+   * room now.
+   */
   acknowledge(sequence: number): boolean {
     const wasFull = this.isFull;
     for (

@@ -1,7 +1,12 @@
 import { FairQueue, type Ticket } from "@quorate/fair";
 import type { HubStream } from "./watcher";
 
-/** Schedules the watch streams that have items to deliver. All streams share one copy of an event, but encoding a delivery copies the event. So one large value could turn into hundreds of copies at once. To prevent that, large deliveries wait in a queue that is fair among clients. Only small deliveries are sent at once. */
+/**
+ * Schedules the watch streams that have items to deliver. All streams share one copy of an event, but
+ * encoding a delivery copies the event. So one large value could turn into hundreds of copies at once. To
+ * prevent that, large deliveries wait in a queue that is fair among clients. Only small deliveries are sent
+ * at once.
+ */
 export class DeliveryScheduler {
   readonly #streamsWithSmallDelivery = new Set<HubStream>();
   readonly #largeDeliveries = new FairQueue<HubStream>();
@@ -24,7 +29,10 @@ export class DeliveryScheduler {
     if (!this.isLarge(stream)) return void this.#streamsWithSmallDelivery.add(stream);
     if (this.#queueTicketsByStream.has(stream)) return;
     this.#streamsWithSmallDelivery.delete(stream);
-    this.#queueTicketsByStream.set(stream, this.#largeDeliveries.push(stream.flow, stream, stream.queue.waitingBytes));
+    this.#queueTicketsByStream.set(
+      stream,
+      this.#largeDeliveries.push(stream.flow, stream, stream.queue.waitingBytes),
+    );
   }
 
   delete(stream: HubStream): void {

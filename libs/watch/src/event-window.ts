@@ -9,7 +9,10 @@ import type { WatchEvent } from "./types";
  */
 export class EventWindow {
   #events: WatchEvent[] = [];
-  /** The index in `#events` of the oldest cached event. Earlier events are already dropped, and are removed from the array in batches. */
+  /**
+   * The index in `#events` of the oldest cached event. Earlier events are already dropped, and are removed
+   * from the array in batches.
+   */
   #headIndex = 0;
   #bytes = 0;
   /** The memory of the dropped events that are still in `#events`. */
@@ -113,7 +116,8 @@ export class EventWindow {
       this.#headIndex += 1;
     }
     this.#firstRevision = (oldestRevision + 1) as Revision;
-    // A dropped event can't be garbage collected while it is in the array. So shorten the array once the dropped events take too much memory.
+    // A dropped event can't be garbage collected while it is in the array. So shorten the array once the
+    // dropped events take too much memory.
     if (this.#droppedBytes > this.#bytes / 8) {
       this.#events = this.#events.slice(this.#headIndex);
       this.#headIndex = this.#droppedBytes = 0;

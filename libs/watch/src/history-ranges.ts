@@ -2,7 +2,11 @@ import type { KeyRange } from "@quorate/mvcc";
 import { PackedRange, withoutOverlaps } from "./packed-range";
 import type { Watcher } from "./watcher";
 
-/** The limits for the key ranges in a request for past events. If the watchers' ranges exceed a limit, the request asks for all keys instead. The ranges would be sent again for each chunk of history, and so many ranges would filter out few events. */
+/**
+ * The limits for the key ranges in a request for past events. If the watchers' ranges exceed a limit, the
+ * request asks for all keys instead. The ranges would be sent again for each chunk of history, and so many
+ * ranges would filter out few events.
+ */
 const HISTORY_RANGE_LIMITS = { count: 256, keyBytes: 64 * 1024 };
 
 /** Returns the key ranges that a history request needs for these watchers, or `undefined` for all keys. */

@@ -10,7 +10,9 @@ export interface Interval {
 }
 
 /**
- * Finds the values of all intervals that contain a key. It is a balanced (AVL) tree ordered by interval. Each node stores the greatest upper bound in its subtree. Equal intervals share a node, since thousands of clients may watch the same prefix.
+ * Finds the values of all intervals that contain a key. It is a balanced (AVL) tree ordered by interval. Each
+ * node stores the greatest upper bound in its subtree. Equal intervals share a node, since thousands of
+ * clients may watch the same prefix.
  *
  * `add` and `delete` are O(log intervals); `visit` O(log intervals + hits).
  */

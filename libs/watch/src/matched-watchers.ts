@@ -8,7 +8,11 @@ export interface WatcherGroup {
   readonly events: readonly Uint8Array[];
 }
 
-/** Collects the watchers that match an event, for the common case that the event is the only one in its revision. The watchers of one watch stream then share one item in the stream's delivery. So if a key has thousands of watchers, each adds only its watcher id to the delivery, not a copy of the event. */
+/**
+ * Collects the watchers that match an event, for the common case that the event is the only one in its
+ * revision. The watchers of one watch stream then share one item in the stream's delivery. So if a key has
+ * thousands of watchers, each adds only its watcher id to the delivery, not a copy of the event.
+ */
 export class MatchedWatchers {
   /**
    * The matching watchers that can't get the event, because the delivery queue of their watch stream is full.
@@ -19,7 +23,9 @@ export class MatchedWatchers {
 
   constructor(private readonly event: WatchEvent) {}
 
-  /** Adds a watcher whose key range contains the event's key. Skips the watcher if it doesn't want the event. */
+  /**
+   * Adds a watcher whose key range contains the event's key. Skips the watcher if it doesn't want the event.
+   */
   readonly add = (watcher: Watcher): void => {
     if (!watcher.wants(this.event)) return;
     const { stream, spec } = watcher;

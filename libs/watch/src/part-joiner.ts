@@ -6,7 +6,10 @@ type EventsItem = Extract<WatchItem, { kind: "events" }>;
 /** The maximum size of a reassembled revision: half of the transport's maximum message size. */
 const REVISION_BYTES_MAX = 32 * 1024 * 1024;
 
-/** Joins the parts of a revision whose events are too large for one message. Older client libraries need this, because they accept only complete revisions. */
+/**
+ * Joins the parts of a revision whose events are too large for one message. Older client libraries need this,
+ * because they accept only complete revisions.
+ */
 export class PartJoiner {
   readonly #bufferedPartsByWatcher = new Map<
     WatcherNumber,

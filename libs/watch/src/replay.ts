@@ -3,7 +3,10 @@ import type { Watcher } from "./watcher";
 import { WatcherIndex } from "./watcher-index";
 import type { WatchEvent } from "./types";
 
-/** The replay groups of one watch stream, in the order in which they are served. A replay group is a set of watchers that get the same past events. */
+/**
+ * The replay groups of one watch stream, in the order in which they are served. A replay group is a set of
+ * watchers that get the same past events.
+ */
 interface StreamGroups {
   readonly groups: Map<string, ReplayGroup>;
   /** The total size of the events that were collected for these groups but not sent yet. */
@@ -48,12 +51,16 @@ export class ReplayPart {
 }
 
 /**
- * Sends past events to unsynced watchers. Watchers that need the same events form a group, and each group gets its events in batches (parts).
+ * Sends past events to unsynced watchers. Watchers that need the same events form a group, and each group
+ * gets its events in batches (parts).
  *
  * @param events Complete revisions, in order.
  * @param partBytesMax Once a part has this size, it is sent at the end of the current revision.
- * @param send Sends `part` to the group. Returns false if it can't. The group then gets nothing more in this call. `isGroupsLastPart` is true if none of the remaining events is for the group.
- * @param postpone Called instead of `send` for a group that won't fit, because earlier groups already fill the stream's queue. This limits the work for a stream with thousands of watchers to about what its queue can take.
+ * @param send Sends `part` to the group. Returns false if it can't. The group then gets nothing more in this
+ *   call. `isGroupsLastPart` is true if none of the remaining events is for the group.
+ * @param postpone Called instead of `send` for a group that won't fit, because earlier groups already fill
+ *   the stream's queue. This limits the work for a stream with thousands of watchers to about what its queue
+ *   can take.
  * @returns The groups that have been sent everything.
  */
 export function replay(

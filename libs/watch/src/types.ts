@@ -54,7 +54,11 @@ export interface WatcherSpec {
   readonly prevKv: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
-  /** Asks the server to merge this watcher with the next watcher, so that the events of both ranges arrive in revision order. Both watchers must be created in the same message. The merged watcher has the first watcher's number. All items carry that number, and canceling it ends the watch on all ranges. */
+  /**
+   * Asks the server to merge this watcher with the next watcher, so that the events of both ranges arrive in
+   * revision order. Both watchers must be created in the same message. The merged watcher has the first
+   * watcher's number. All items carry that number, and canceling it ends the watch on all ranges.
+   */
   readonly mergeWithNext?: boolean;
 }
 
@@ -103,7 +107,11 @@ export type WatchItem =
       readonly kind: "events";
       /** The watchers that this item is for: at least one. Each watcher gets all the events. */
       readonly watchers: readonly WatcherNumber[];
-      /** The revision for the watch response's header. etcd's clients resume after this revision, so the watchers must have been sent all events up to it. While watchers catch up, it is therefore lower than the store's newest revision, until the last item. */
+      /**
+       * The revision for the watch response's header. etcd's clients resume after this revision, so the
+       * watchers must have been sent all events up to it. While watchers catch up, it is therefore lower than
+       * the store's newest revision, until the last item.
+       */
       readonly revision: Revision;
       /** The watchers have been sent everything before this revision. */
       readonly next: Revision;

@@ -75,7 +75,10 @@ export interface WatchHubOptions {
   readonly smallDeliveryBytesMax?: number;
 }
 
-/** If a watch stream has more watchers than this, they are grouped before a revision with several events is delivered. Watchers that get the same events then share one item in the delivery. */
+/**
+ * If a watch stream has more watchers than this, they are grouped before a revision with several events is
+ * delivered. Watchers that get the same events then share one item in the delivery.
+ */
 const WATCHER_GROUPING_THRESHOLD = 32;
 /** The estimated memory use of a watch stream that has no watchers. */
 const EMPTY_STREAM_BYTES = 3 * 1024;
@@ -84,7 +87,10 @@ const EMPTY_STREAM_BYTES = 3 * 1024;
  * event feed may still read compacted history. Afterwards, the raft node no longer retains that history.
  */
 export const GRACE_TICKS = 30;
-/** The client and connection of a watch stream that is opened without them. The fair queues treat all such streams as one client. */
+/**
+ * The client and connection of a watch stream that is opened without them. The fair queues treat all such
+ * streams as one client.
+ */
 const DEFAULT_FLOW: StreamFlow = ["", ""];
 
 /**
@@ -108,7 +114,10 @@ export interface HistoryQuery {
   readonly from: EventPosition;
   /** Whether a watcher needs previous key-values. */
   readonly withPrevious: boolean;
-  /** Set if the query is for a watcher that fell behind only because of a gap in the event feed. The raft node may then return events that are already compacted, if it has retained them. */
+  /**
+   * Set if the query is for a watcher that fell behind only because of a gap in the event feed. The raft node
+   * may then return events that are already compacted, if it has retained them.
+   */
   readonly wasSynced?: true;
   /** The sorted key ranges whose events are needed. Default: all keys. */
   readonly ranges?: readonly KeyRange[];
@@ -124,11 +133,17 @@ export interface HistoryQuery {
 export interface HistoryChunk extends HistoryQuery {
   readonly next: EventPosition;
   readonly events: readonly WatchEvent[];
-  /** The cost of reading the events that the raft node filtered out, expressed as a number of events. The fair queue charges the client for it. Default: 0. */
+  /**
+   * The cost of reading the events that the raft node filtered out, expressed as a number of events. The fair
+   * queue charges the client for it. Default: 0.
+   */
   readonly skipped?: number;
 }
 
-/** Holds the watch streams and watchers of a fan-out, and matches events to them. The hub does no I/O: its owner passes events in and takes deliveries out. */
+/**
+ * Holds the watch streams and watchers of a fan-out, and matches events to them. The hub does no I/O: its
+ * owner passes events in and takes deliveries out.
+ */
 export class WatchHub {
   readonly #streams = new Map<StreamId, HubStream>();
   readonly #syncedWatchers = new WatcherIndex<Watcher>();
@@ -141,9 +156,14 @@ export class WatchHub {
   /** The first revision from which on the cached events include their previous key-values. */
   #prevKvAvailableFrom = 0 as Revision;
   #compactRevision: Revision;
-  /** The newest compaction revision before which this fan-out needs no history any more. The event feed has passed this revision. So has every watcher that fell behind only through a gap in the feed (`wasSynced`). */
+  /**
+   * The newest compaction revision before which this fan-out needs no history any more. The event feed has
+   * passed this revision. So has every watcher that fell behind only through a gap in the feed (`wasSynced`).
+   */
   #releasedCompactRevision: Revision;
-  /** For how many ticks (seconds) history has been retained for lagging watchers despite a newer compaction. */
+  /**
+   * For how many ticks (seconds) history has been retained for lagging watchers despite a newer compaction.
+   */
   #elapsedGraceTicks = 0;
   /**
    * The watch streams whose unsynced watchers should be checked, because these may be able to catch up now.
@@ -345,7 +365,9 @@ export class WatchHub {
   /**
    * Handles an applied batch that arrived without events, because the fan-out had no watchers at that time.
    *
-   * A watcher that exists now may have been created after the batch was applied. So it doesn't get the flag `wasSynced`, which allows reading compacted history. With that flag, a watcher that starts at a compacted revision would not be rejected.
+   * A watcher that exists now may have been created after the batch was applied. So it doesn't get the flag
+   * `wasSynced`, which allows reading compacted history. With that flag, a watcher that starts at a compacted
+   * revision would not be rejected.
    */
   skipUnwatched(batch: Omit<FeedBatch, "events">): void {
     this.skipTo(batch.prevRevision);
@@ -391,7 +413,10 @@ export class WatchHub {
     this.#onCompacted(revision);
   }
 
-  /** Returns the revision from which the raft node should retain history for this fan-out, despite any compaction. The result changes only after a compaction, so the raft node rarely has to be notified. */
+  /**
+   * Returns the revision from which the raft node should retain history for this fan-out, despite any
+   * compaction. The result changes only after a compaction, so the raft node rarely has to be notified.
+   */
   retainFromRevision(): Revision {
     const compactRevision = this.#compactRevision;
     if (this.#releasedCompactRevision === compactRevision) return compactRevision;
@@ -433,14 +458,18 @@ export class WatchHub {
     const watchersAtStart = waitingWatchers.filter(({ next, sub }) => next === from.main && sub === from.sub);
     const withPrevious = watchersAtStart.some(({ spec }) => spec.prevKv);
     const wasSynced = watchersAtStart.some((watcher) => watcher.wasSynced);
-    // It isn't known yet at which revision the response will end. So the query includes the keys of every watcher that needs events from `from` or later.
+    // It isn't known yet at which revision the response will end. So the query includes the keys of every
+    // watcher that needs events from `from` or later.
     const widestChunk = { from, next: { main: Infinity as Revision, sub: 0 }, withPrevious };
     const ranges = rangesToRead(waitingWatchers.filter((watcher) => isServedBy(widestChunk, watcher)));
     const roomBytes = chosenWatcher.stream.queue.freeBytes;
     return { from, withPrevious, roomBytes, ...(wasSynced && { wasSynced }), ...(ranges && { ranges }) };
   }
 
-  /** Accepts the response to {@link nextHistoryQuery}. Serves every unsynced watcher for which the chunk has both the next revision and all watched keys. */
+  /**
+   * Accepts the response to {@link nextHistoryQuery}. Serves every unsynced watcher for which the chunk has
+   * both the next revision and all watched keys.
+   */
   history(chunk: HistoryChunk): void {
     const { events, next, skipped = 0 } = chunk;
     this.#historyScheduler.served(events.length + skipped);
@@ -476,12 +505,17 @@ export class WatchHub {
     return this.#deliveryScheduler.take(largeBytesBudget).map((stream) => this.#takeDelivery(stream));
   }
 
-  /** Returns a delivery that reports up to which revision the watch stream has been sent its events. The delivery includes the queued items, unless they are large. Returns `undefined` if the stream doesn't exist. */
+  /**
+   * Returns a delivery that reports up to which revision the watch stream has been sent its events. The
+   * delivery includes the queued items, unless they are large. Returns `undefined` if the stream doesn't
+   * exist.
+   */
   position(id: StreamId): WatchDelivery | undefined {
     const stream = this.#streams.get(id);
     if (stream === undefined) return undefined;
     this.#catchUp();
-    // The queued items are large, and must wait for their turn. So repeat the revision that was last reported. With a newer one, the subscriber could skip the queued events.
+    // The queued items are large, and must wait for their turn. So repeat the revision that was last
+    // reported. With a newer one, the subscriber could skip the queued events.
     if (this.#deliveryScheduler.isLarge(stream))
       return { stream: id, sequence: stream.queue.sequence, items: [], ...stream.reportedPosition };
     this.#deliveryScheduler.delete(stream);
@@ -567,7 +601,8 @@ export class WatchHub {
     const watchersToGroup: Watcher[] = [];
     for (let index = startIndex; index < endIndex; index += 1)
       this.#match(events[index]!, matchedEventsByWatcher, watchersToGroup);
-    if (watchersToGroup.length > 0) this.#deliverToGroups(watchersToGroup, events.slice(startIndex, endIndex));
+    if (watchersToGroup.length > 0)
+      this.#deliverToGroups(watchersToGroup, events.slice(startIndex, endIndex));
     for (const [watcher, matchedEvents] of matchedEventsByWatcher) {
       if (watcher.stream.queue.isFull) this.#markUnsynced(watcher, firstEvent.main);
       else this.#pushEvents(watcher.stream, [watcher.number], firstEvent.main, matchedEvents);
@@ -593,7 +628,8 @@ export class WatchHub {
         );
       return true;
     };
-    // `replay` groups only watchers with the same next revision. So advance all watchers to this revision, to let them share a group regardless of where they started.
+    // `replay` groups only watchers with the same next revision. So advance all watchers to this revision, to
+    // let them share a group regardless of where they started.
     for (const watcher of watchers) watcher.advance(revision);
     replay(watchers, events, Number.POSITIVE_INFINITY, send, markGroupUnsynced);
   }
@@ -606,7 +642,10 @@ export class WatchHub {
     for (const watcher of matchedWatchers.blocked) this.#markUnsynced(watcher, event.main);
   }
 
-  /** Adds `event` to the matched events of each synced watcher that wants it. A watcher whose stream has many watchers is instead added to `watchersToGroup`, once for each revision. */
+  /**
+   * Adds `event` to the matched events of each synced watcher that wants it. A watcher whose stream has many
+   * watchers is instead added to `watchersToGroup`, once for each revision.
+   */
   #match(
     event: WatchEvent,
     matchedEventsByWatcher: Map<Watcher, Uint8Array[]>,
@@ -649,7 +688,10 @@ export class WatchHub {
       this.#replayWindow(replayEventsMax);
   }
 
-  /** Replays up to about `eventsMax` cached events. The replay starts at the next revision of the watcher that the scheduler picks. It also serves all other watchers whose next revision is among the replayed ones. */
+  /**
+   * Replays up to about `eventsMax` cached events. The replay starts at the next revision of the watcher that
+   * the scheduler picks. It also serves all other watchers whose next revision is among the replayed ones.
+   */
   #replayWindow(eventsMax: number): void {
     const waitingWatchers = [...this.#servableWatchers(this.#streamsToReplay)].filter((watcher) =>
       this.#isInWindow(watcher),
@@ -680,7 +722,8 @@ export class WatchHub {
       watchers,
       events,
       itemBytesMax,
-      (group, part, isGroupsLastPart) => this.#sendPart(group, part, isGroupsLastPart ? ((next - 1) as Revision) : part.last),
+      (group, part, isGroupsLastPart) =>
+        this.#sendPart(group, part, isGroupsLastPart ? ((next - 1) as Revision) : part.last),
       postpone,
     );
     for (const { watchers: servedWatchers } of servedGroups) {
@@ -691,7 +734,10 @@ export class WatchHub {
     }
   }
 
-  /** Like `#replay`, but for one part of a revision that is too large for one message. `next` is the position after these events, and may lie within the same revision. */
+  /**
+   * Like `#replay`, but for one part of a revision that is too large for one message. `next` is the position
+   * after these events, and may lie within the same revision.
+   */
   #replayPart(watchers: Iterable<Watcher>, events: readonly WatchEvent[], next: EventPosition): void {
     const { itemBytesMax } = this.options;
     const servedGroups = replay(watchers, events, itemBytesMax, (group, part) =>
@@ -777,7 +823,8 @@ export class WatchHub {
   }
 
   /**
-   * Schedules a catch-up after the event feed has advanced. This is for watchers whose subscriber had already seen a newer revision than the feed: they wait until the feed reaches that revision.
+   * Schedules a catch-up after the event feed has advanced. This is for watchers whose subscriber had already
+   * seen a newer revision than the feed: they wait until the feed reaches that revision.
    *
    * @param oldRevision The hub's revision before the feed advanced.
    */
@@ -882,7 +929,10 @@ function postpone({ watchers }: ReplayGroup, part: ReplayPart): void {
   for (const watcher of watchers) watcher.advance(part.first);
 }
 
-/** True if the history chunk contains the next events that the watcher needs, with previous key-values if it wants them. Doesn't check the key ranges. */
+/**
+ * True if the history chunk contains the next events that the watcher needs, with previous key-values if it
+ * wants them. Doesn't check the key ranges.
+ */
 function isServedBy(
   { from, next, withPrevious }: Pick<HistoryChunk, "from" | "next" | "withPrevious">,
   watcher: Watcher,

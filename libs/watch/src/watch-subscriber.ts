@@ -65,7 +65,10 @@ interface WatcherState {
   announced: boolean;
 }
 
-/** How far the current stream has come. Its watchers have received all events up to `revision`, except the watchers in `behind`. */
+/**
+ * How far the current stream has come. Its watchers have received all events up to `revision`, except the
+ * watchers in `behind`.
+ */
 interface StreamPosition {
   readonly revision: Revision;
   readonly behind: ReadonlySet<WatcherNumber>;
@@ -127,7 +130,8 @@ export class WatchSubscriber {
     const watcherNumber = this.#lastWatcherNumber as WatcherNumber;
     const state = { spec, next, nextSub: 0, clientSeen, confirmed: false, announced: false };
     this.#watchers.set(watcherNumber, state);
-    if (this.#streamId !== undefined) this.#unconfirmedCommands.push(this.#toCreateCommand(watcherNumber, state));
+    if (this.#streamId !== undefined)
+      this.#unconfirmedCommands.push(this.#toCreateCommand(watcherNumber, state));
     return watcherNumber;
   }
 
@@ -215,7 +219,8 @@ export class WatchSubscriber {
 
     this.#receivedSequence = sequence;
     this.#confirmCommands(delivery.commands);
-    // Copy the revision that the previous delivery reported into the watchers' state now, before the items are processed. That revision doesn't apply to the watchers that this delivery creates.
+    // Copy the revision that the previous delivery reported into the watchers' state now, before the items
+    // are processed. That revision doesn't apply to the watchers that this delivery creates.
     if (delivery.behind.length > 0) this.#applyPosition();
     const itemsForConsumer = items.flatMap((item) => this.#processItem(item));
     this.#updatePosition(delivery);
@@ -262,7 +267,9 @@ export class WatchSubscriber {
     });
     if (receivingWatchers.length === 0) return [];
     this.#observeRevision(item.revision);
-    return [receivingWatchers.length === item.watchers.length ? item : { ...item, watchers: receivingWatchers }];
+    return [
+      receivingWatchers.length === item.watchers.length ? item : { ...item, watchers: receivingWatchers },
+    ];
   }
 
   #updatePosition({ revision, behind }: WatchDelivery): void {
@@ -271,7 +278,10 @@ export class WatchSubscriber {
     this.#position = { revision, behind: new Set(behind) };
   }
 
-  /** Advances the `next` revision of each synced watcher past the revision that the last delivery reported. This is done only when needed, because doing it for every delivery would be slow with many watchers. */
+  /**
+   * Advances the `next` revision of each synced watcher past the revision that the last delivery reported.
+   * This is done only when needed, because doing it for every delivery would be slow with many watchers.
+   */
   #applyPosition(): void {
     const { revision, behind } = this.#position;
     for (const [number, state] of this.#watchers) {
@@ -282,9 +292,11 @@ export class WatchSubscriber {
   }
 
   /**
-   * Prepares merged watchers (see `mergeWithNext`) for a new stream. Copies the next revision of each group's first watcher to the others, because a fan-out merges only watchers that start at the same event.
+   * Prepares merged watchers (see `mergeWithNext`) for a new stream. Copies the next revision of each group's
+   * first watcher to the others, because a fan-out merges only watchers that start at the same event.
    *
-   * A fan-out confirms a whole group in one delivery, with one "created" item. So an unconfirmed watcher that follows a confirmed one in its group was merged.
+   * A fan-out confirms a whole group in one delivery, with one "created" item. So an unconfirmed watcher that
+   * follows a confirmed one in its group was merged.
    */
   #alignMergedWatchers(): void {
     let firstOfMergedGroup: WatcherState | undefined;

@@ -12,7 +12,10 @@ import type {
   WatchEvent,
 } from "./types";
 
-/** Estimates the memory that a watcher uses in a fan-out. Its keys are stored three times: in its range, in its grouping key `specText`, and in the message that created it. */
+/**
+ * Estimates the memory that a watcher uses in a fan-out. Its keys are stored three times: in its range, in
+ * its grouping key `specText`, and in the message that created it.
+ */
 export function estimateWatcherBytes(range: KeyRange): number {
   const keyBytes =
     range instanceof PackedRange ? range.keyBytes : range.key.length + (range.rangeEnd?.length ?? 0);
@@ -80,12 +83,18 @@ export class Watcher {
    * compaction ends such a watcher only if no raft node has retained the watcher's events.
    */
   wasSynced = false;
-  /** The last revision with several events that matched this watcher. Prevents collecting the watcher twice for one revision. */
+  /**
+   * The last revision with several events that matched this watcher. Prevents collecting the watcher twice
+   * for one revision.
+   */
   lastMatchedRevision = 0;
   #specText: string | undefined;
   /** The spec of the first range. A gateway in the same process shares this object. */
   readonly spec: WatcherSpec & { readonly range: PackedRange };
-  /** The key ranges of a watcher that was merged from several: as requested, and without overlaps. `undefined` for a watcher with a single range, to save the memory of these two arrays. */
+  /**
+   * The key ranges of a watcher that was merged from several: as requested, and without overlaps. `undefined`
+   * for a watcher with a single range, to save the memory of these two arrays.
+   */
   readonly #mergedRanges: Pick<Watcher, "requestedRanges" | "ranges"> | undefined;
   /** The newest revision that the subscriber had seen when it created the watcher. */
   readonly seen: Revision;

@@ -42,7 +42,10 @@ const VIEWS: Readonly<Record<string, readonly [title: string, view: View]>> = {
   queues: ["Queues", withValueDecoder(QueuesView)],
   storage: ["Storage", StorageView],
 };
-/** Polls the cluster overview. Polling continues slowly in a hidden tab, because the tab's title and icon show the cluster's health. */
+/**
+ * Polls the cluster overview. Polling continues slowly in a hidden tab, because the tab's title and icon show
+ * the cluster's health.
+ */
 const OVERVIEW_SOURCE = polled(readOverview, { everyMs: 500, hiddenEveryMs: 15_000, needs: "gateway" });
 
 export function App(): VNode {

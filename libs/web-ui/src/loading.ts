@@ -1,9 +1,13 @@
 /**
- * The one way in which the web UI loads data. A view names a data source. `useLive` runs the source, restarts it after a failure, and says when its value is stale.
+ * The one way in which the web UI loads data. A view names a data source. `useLive` runs the source, restarts
+ * it after a failure, and says when its value is stale.
  *
- * A stalled watch looks like a store without changes, so a source can't always tell that it is behind. So the cluster overview, which is polled twice a second, serves as a heartbeat for all other sources: see {@link Outage}.
+ * A stalled watch looks like a store without changes, so a source can't always tell that it is behind. So the
+ * cluster overview, which is polled twice a second, serves as a heartbeat for all other sources: see
+ * {@link Outage}.
  *
- * Query libraries retry and poll too. But none resumes a stream at its last value, and that is most of this file's job.
+ * Query libraries retry and poll too. But none resumes a stream at its last value, and that is most of this
+ * file's job.
  */
 import { backOffMs } from "@quorate/base";
 import { createContext } from "preact";
@@ -95,7 +99,8 @@ export function isPermanentError(error: Error | undefined): boolean {
 /**
  * Runs a data source, and restarts it with backoff after each failure.
  *
- * @param isHealthy True if no cluster outage affects the source. In that case, the value of a watch counts as up to date until the watch fails.
+ * @param isHealthy True if no cluster outage affects the source. In that case, the value of a watch counts as
+ *   up to date until the watch fails.
  */
 async function runWithRetries<T>(
   source: Source<T>,
@@ -178,6 +183,7 @@ function waitFor(ms: number, signal: AbortSignal, wakeUpEvent?: "visibilitychang
     const timer = ms === Infinity ? undefined : window.setTimeout(stopWaiting, ms);
     if (signal.aborted) return stopWaiting();
     signal.addEventListener("abort", stopWaiting, { signal: listenerCleanup.signal });
-    if (wakeUpEvent !== undefined) document.addEventListener(wakeUpEvent, stopWaiting, { signal: listenerCleanup.signal });
+    if (wakeUpEvent !== undefined)
+      document.addEventListener(wakeUpEvent, stopWaiting, { signal: listenerCleanup.signal });
   });
 }

@@ -114,7 +114,12 @@ export class DirectoryStore implements WitnessStore {
 
   async [Symbol.asyncDispose](): Promise<void> {}
 
-  /** Gives a new file or subdirectory the group and the permissions of the witness directory, regardless of the umask. This is needed because the voters may run under different user ids. Errors are ignored, because many network shares have no owners and refuse these changes. If the voters then can't access each other's files, the self-test of the store (`testStore`) fails. */
+  /**
+   * Gives a new file or subdirectory the group and the permissions of the witness directory, regardless of
+   * the umask. This is needed because the voters may run under different user ids. Errors are ignored,
+   * because many network shares have no owners and refuse these changes. If the voters then can't access each
+   * other's files, the self-test of the store (`testStore`) fails.
+   */
   async #inheritPermissions(path: string, allowedModeBits: number): Promise<void> {
     const { mode, gid } = await stat(this.directory);
     const currentStats = await stat(path);

@@ -1,9 +1,14 @@
 /**
- * Progress notes are small files that the voters write to the witness store. They record how far the cluster has committed, which voters are alive, and whether the store still accepts writes.
+ * Progress notes are small files that the voters write to the witness store. They record how far the cluster
+ * has committed, which voters are alive, and whether the store still accepts writes.
  *
- * When half of the voters claim the witness object, they need no vote from the other half. So if their disks were restored from an old copy, nothing would stop them from leading with old data. Therefore each voter keeps a note beside the object, with the last entry that the voter knows to be committed.
+ * When half of the voters claim the witness object, they need no vote from the other half. So if their disks
+ * were restored from an old copy, nothing would stop them from leading with old data. Therefore each voter
+ * keeps a note beside the object, with the last entry that the voter knows to be committed.
  *
- * A note can only forbid a claim, and never allow one. So a late, lost or corrupt note is no worse than having no notes. With intact disks, a note forbids nothing that could have worked, because a member that lacks a committed entry can't win an election anyway.
+ * A note can only forbid a claim, and never allow one. So a late, lost or corrupt note is no worse than
+ * having no notes. With intact disks, a note forbids nothing that could have worked, because a member that
+ * lacks a committed entry can't win an election anyway.
  */
 import { hexId, parseHexId } from "@quorate/base";
 import * as z from "zod";

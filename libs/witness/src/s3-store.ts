@@ -1,7 +1,12 @@
 /**
- * Keeps the objects of a witness in a bucket. An object is a small JSON text. A claim replaces the text, on the condition that the object's ETag is unchanged.
+ * Keeps the objects of a witness in a bucket. An object is a small JSON text. A claim replaces the text, on
+ * the condition that the object's ETag is unchanged.
  *
- * That would be enough with Amazon's S3. But many releases of MinIO ignore the condition if the key is missing. A late claim could then recreate a deleted object, for the wrong half of the voters. So each object has a second S3 key beside it, the *marker*. The marker is written before the object, and deleted before the object. A claim never writes the marker, and counts only if the marker still exists afterwards. The voters' progress notes are further S3 keys, and are checked against the marker in the same way.
+ * That would be enough with Amazon's S3. But many releases of MinIO ignore the condition if the key is
+ * missing. A late claim could then recreate a deleted object, for the wrong half of the voters. So each
+ * object has a second S3 key beside it, the *marker*. The marker is written before the object, and deleted
+ * before the object. A claim never writes the marker, and counts only if the marker still exists afterwards.
+ * The voters' progress notes are further S3 keys, and are checked against the marker in the same way.
  */
 import {
   DeleteObjectCommand,
@@ -22,7 +27,9 @@ import { CONTENT_BYTES_MAX, WITNESS_FORMAT, type StoredObject, type WitnessStore
 const OBJECT_SCHEMA = z.object({
   format: z.literal(WITNESS_FORMAT),
   name: z.string(),
-  /** The hexadecimal ids of the voters that have claimed the object. Missing while the object is unclaimed. */
+  /**
+   * The hexadecimal ids of the voters that have claimed the object. Missing while the object is unclaimed.
+   */
   half: z.array(z.string().regex(/^[0-9a-f]{1,16}$/)).optional(),
 });
 
@@ -109,7 +116,10 @@ class S3Store implements WitnessStore {
       (await this.#get(objectKey(name), signal))?.ETag === version;
     const putIfMatch = (IfMatch: string): Promise<unknown> => {
       let attempts = 0;
-      // If the server throttles concurrent swaps, each retry takes a second. So a swap stops retrying once the object has changed. The first of the concurrent swaps is an exception: it keeps retrying until the server accepts or rejects it. The self-test of the store (`testStore`) needs this, to detect a server that both throttles writes and ignores If-Match.
+      // If the server throttles concurrent swaps, each retry takes a second. So a swap stops retrying once
+      // the object has changed. The first of the concurrent swaps is an exception: it keeps retrying until
+      // the server accepts or rejects it. The self-test of the store (`testStore`) needs this, to detect a
+      // server that both throttles writes and ignores If-Match.
       const attemptWrite = async (): Promise<unknown> => {
         attempts += 1;
         const shouldTry = isFirstConcurrentSwap || attempts === 1 || (await isUnchanged());

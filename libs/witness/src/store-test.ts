@@ -16,7 +16,10 @@ import type { StoredObject, WitnessStore } from "./witness-store";
 export interface RaceResult {
   /** True if the voter couldn't find the object in the store. */
   readonly isMissing: boolean;
-  /** The winners of the race, as this voter saw it: each made-up claimant whose compare-and-swap succeeded, and the claimant that the object named afterwards. */
+  /**
+   * The winners of the race, as this voter saw it: each made-up claimant whose compare-and-swap succeeded,
+   * and the claimant that the object named afterwards.
+   */
   readonly winners: readonly bigint[];
 }
 

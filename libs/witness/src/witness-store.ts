@@ -39,7 +39,12 @@ export interface WitnessStore extends AsyncDisposable {
    *
    * @returns True if the claim was stored. False proves nothing: only a read shows who has won.
    */
-  swap(name: string, version: string, claimingVoterIds: readonly bigint[], signal: AbortSignal): Promise<boolean>;
+  swap(
+    name: string,
+    version: string,
+    claimingVoterIds: readonly bigint[],
+    signal: AbortSignal,
+  ): Promise<boolean>;
   /**
    * Deletes the object and the voters' progress notes beside it. Succeeds even if the object doesn't exist.
    */

@@ -7,7 +7,10 @@ export interface WitnessStoresDependencies {
   readonly open: (address: string) => Promise<WitnessStore>;
 }
 
-/** The timeout of a request to a witness store. Raft doesn't wait for this timeout: it sends further requests while an earlier one is still pending. */
+/**
+ * The timeout of a request to a witness store. Raft doesn't wait for this timeout: it sends further requests
+ * while an earlier one is still pending.
+ */
 export const WITNESS_REQUEST_MS = 10_000;
 /**
  * The maximum number of witness stores that are kept open. At most two are in use, while the witness is being

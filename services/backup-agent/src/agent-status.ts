@@ -14,7 +14,10 @@ export interface BackupSummary {
   readonly encrypted: boolean;
 }
 
-/** The possible reasons why the cluster doesn't count as backed up: no member responds, no leader is seen, the backup chain is incomplete, or the target is failing. */
+/**
+ * The possible reasons why the cluster doesn't count as backed up: no member responds, no leader is seen, the
+ * backup chain is incomplete, or the target is failing.
+ */
 export const UNCONFIRMED_REASONS = ["no-member", "no-leader", "chain", "target"] as const;
 
 /** Why the cluster doesn't count as backed up. */
@@ -42,7 +45,10 @@ export interface AgentStatus extends Pick<
   readonly targetAddress: string;
   /** The path of the encryption key file on this agent's machine. */
   readonly encryptionKeyFile?: string | undefined;
-  /** The paths, on this agent's machine, of the S3 configuration files with which the agent opens the backup store. */
+  /**
+   * The paths, on this agent's machine, of the S3 configuration files with which the agent opens the backup
+   * store.
+   */
   readonly s3Files?: S3Files | undefined;
   /** The agent's `--bytes-per-second`, if that flag was given. */
   readonly bytesPerSecondMax?: number | undefined;

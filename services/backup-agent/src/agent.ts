@@ -139,7 +139,10 @@ export class BackupAgent {
     this.#clockJumps = new ClockJumpDetector(dependencies);
     const ownIdentity = { id: randomHex(8), name: options.name, startedAt: this.#startedAt };
     this.#ownIdentity = ownIdentity;
-    this.#election = new AgentElection({ self: ownIdentity, intervalMs: ELECTION_ANNOUNCE_INTERVAL_MS }, dependencies);
+    this.#election = new AgentElection(
+      { self: ownIdentity, intervalMs: ELECTION_ANNOUNCE_INTERVAL_MS },
+      dependencies,
+    );
     this.#memberSource = new MemberSource(bytesPerSecondMax, dependencies);
     const repository = new BackupRepository({ cluster, key }, { store });
     const catalog = new BackupCatalog({ repository });
@@ -265,7 +268,10 @@ export class BackupAgent {
     if (disconnectedMs > lateAfterMs)
       return `no connection to a broker for ${Math.floor(disconnectedMs / 1000)} s`;
     const { running: currentActivity } = this;
-    const msSinceProgress = Math.max(this.#scheduler.msSinceProgress, this.#continuousBackup?.msSinceProgress ?? 0);
+    const msSinceProgress = Math.max(
+      this.#scheduler.msSinceProgress,
+      this.#continuousBackup?.msSinceProgress ?? 0,
+    );
     if (msSinceProgress <= Math.max(lateAfterMs, RUN_STUCK_MS)) return undefined;
     return `no progress for ${Math.floor(msSinceProgress / 1000)} s (${currentActivity})`;
   }
@@ -287,7 +293,11 @@ export class BackupAgent {
   get recency(): BackupRecency {
     const { last: lastBackup } = this.#scheduler;
     return {
-      last: lastBackup && { id: lastBackup.id, revision: lastBackup.revision, createdAt: lastBackup.createdAt },
+      last: lastBackup && {
+        id: lastBackup.id,
+        revision: lastBackup.revision,
+        createdAt: lastBackup.createdAt,
+      },
       lastVerification: this.#health.verification,
     };
   }
@@ -379,7 +389,10 @@ export class BackupAgent {
       const addTimestamp = (): void => {
         if (view.hasLeader && view.isCurrent) this.#timestamps.add(wallTimeMs, view);
       };
-      // In a continuous backup, a timestamp for an unchanged revision claims that the last segment is still current. That includes users, roles and quotas, which change without a new revision. So if the revision is unchanged, the timestamp isn't added here. `step` below first compares that metadata, and adds the timestamp only if it is unchanged too.
+      // In a continuous backup, a timestamp for an unchanged revision claims that the last segment is still
+      // current. That includes users, roles and quotas, which change without a new revision. So if the
+      // revision is unchanged, the timestamp isn't added here. `step` below first compares that metadata, and
+      // adds the timestamp only if it is unchanged too.
       if (view.revision > (this.#continuousBackup?.revision ?? 0)) addTimestamp();
       this.#evidence.observe(view, lastBackup);
       if (this.#scheduler.isOpen) this.#continuousBackup?.step(view, addTimestamp);
@@ -450,7 +463,10 @@ export class BackupAgent {
       lastVerification: verification,
       histories: runningCluster &&
         ownHistory && { own: ownHistory.id, foreign: this.#targetMonitor.foreign.map(({ id }) => id) },
-      unusable: unusableBackups.at(-1) && { count: unusableBackups.length, newest: unusableBackups.at(-1)!.id },
+      unusable: unusableBackups.at(-1) && {
+        count: unusableBackups.length,
+        newest: unusableBackups.at(-1)!.id,
+      },
       last: lastBackup && summarizeBackup(lastBackup),
       next: this.#dueRuns.next(),
     };

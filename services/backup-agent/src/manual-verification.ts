@@ -16,7 +16,9 @@ export interface ManualVerification {
 }
 
 /**
- * Adds the outcome of `quorate backup verify` to the cluster's timeline, unless the backups belong to another cluster with the same name. The event doesn't name the backup target, which not all users may see. A gateway of version 0.4.0 doesn't know this kind of event, and would show it to all users.
+ * Adds the outcome of `quorate backup verify` to the cluster's timeline, unless the backups belong to another
+ * cluster with the same name. The event doesn't name the backup target, which not all users may see. A
+ * gateway of version 0.4.0 doesn't know this kind of event, and would show it to all users.
  *
  * @throws {SourceError} No member answered.
  */

@@ -87,10 +87,14 @@ export async function makeBackup(
     .catch(async (error: unknown) => {
       // If no member responds, the failure can't be reported to the timeline.
       if (!signal.aborted && !(error instanceof SourceError))
-        await source.addToTimeline(timelineEvents.failedEvent(`the ${kind} backup failed: ${messageOf(error)}`));
+        await source.addToTimeline(
+          timelineEvents.failedEvent(`the ${kind} backup failed: ${messageOf(error)}`),
+        );
       throw error;
     });
   if (outcome.kind === "made")
-    await source.addToTimeline(timelineEvents.madeEvent({ ...outcome.manifest, bytes: outcome.manifest.data.bytes }));
+    await source.addToTimeline(
+      timelineEvents.madeEvent({ ...outcome.manifest, bytes: outcome.manifest.data.bytes }),
+    );
   return toBackupNotice(outcome);
 }

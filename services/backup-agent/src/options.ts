@@ -21,7 +21,8 @@ export const RETENTION_DEFAULT: RetentionPolicy = {
   weekly: 8,
   monthly: 12,
 };
-const cronPatternSchema = () => matching(/[^\n]{1,200}/, `a cron pattern such as "*/5 * * * *", or ${SCHEDULE_OFF}`);
+const cronPatternSchema = () =>
+  matching(/[^\n]{1,200}/, `a cron pattern such as "*/5 * * * *", or ${SCHEDULE_OFF}`);
 const retentionCountSchema = () => integer(0, RETAINED_BACKUPS_MAX);
 const retentionOption = (period: string, count: number) => ({
   schema: retentionCountSchema(),

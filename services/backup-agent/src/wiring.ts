@@ -71,7 +71,9 @@ export async function startAgent(
     environment.logger.warn("backups can be made, but not verified", { error });
   }
   const stopController = new AbortController();
-  // If another cluster appears under the same name, the agent switches to it even if the clusters are unrelated. `--force-new-cluster` creates such a cluster, and the agents are not restarted for it. `BackupRun` checks the new cluster's data before backing it up.
+  // If another cluster appears under the same name, the agent switches to it even if the clusters are
+  // unrelated. `--force-new-cluster` creates such a cluster, and the agents are not restarted for it.
+  // `BackupRun` checks the new cluster's data before backing it up.
   const runningService = await serveOneCluster(
     { followsUnrelated: true },
     environment,

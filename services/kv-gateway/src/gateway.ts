@@ -393,12 +393,19 @@ export class Gateway {
     return this.#mayLimitCalls ? "spread" : "ready";
   }
 
-  /** True if this gateway may refuse or delay calls: a queue is filling, rate limits are on, or the audit log can't keep up. */
+  /**
+   * True if this gateway may refuse or delay calls: a queue is filling, rate limits are on, or the audit log
+   * can't keep up.
+   */
   get #mayLimitCalls(): boolean {
     return this.#routing.isFilling || this.rates.isOn || this.#audit?.isRefusing === true;
   }
 
-  /** True if this gateway knows a leader. If it knows none, the other members may be unreachable. Clients then shouldn't rely on those members' gateways, which stay in the NATS queue group for a while without responding. */
+  /**
+   * True if this gateway knows a leader. If it knows none, the other members may be unreachable. Clients then
+   * shouldn't rely on those members' gateways, which stay in the NATS queue group for a while without
+   * responding.
+   */
   get knowsLeader(): boolean {
     return this.#routing.tracker.leader !== undefined;
   }

@@ -5,7 +5,9 @@ import { startGateway } from "./wiring";
 
 runStateless("quorate-kv-gateway", parseGatewayOptions, (options, environment) => {
   const { homeMember: homeMemberName } = options;
-  return serveOneCluster({ homeMember: parseHomeMemberId(homeMemberName), homeName: homeMemberName }, environment, (binding) =>
-    startGateway(options, { ...environment, binding, tracksHomeMember: homeMemberName !== "" }),
+  return serveOneCluster(
+    { homeMember: parseHomeMemberId(homeMemberName), homeName: homeMemberName },
+    environment,
+    (binding) => startGateway(options, { ...environment, binding, tracksHomeMember: homeMemberName !== "" }),
   );
 });

@@ -92,7 +92,11 @@ export interface RunningGateway {
   readonly clientUrls: readonly string[];
   /** The checks of `/livez`. */
   readonly liveChecks: readonly HealthCheck[];
-  /** Stops the gateway. First `/readyz` begins to fail, while requests are still served for `shutdownDelayMs`. Then the gateway refuses new calls, waits up to `shutdownGraceMs` for running calls, and closes everything. Idempotent. */
+  /**
+   * Stops the gateway. First `/readyz` begins to fail, while requests are still served for `shutdownDelayMs`.
+   * Then the gateway refuses new calls, waits up to `shutdownGraceMs` for running calls, and closes
+   * everything. Idempotent.
+   */
   stop(): Promise<void>;
 }
 
@@ -149,7 +153,8 @@ async function startWithAuditLog(
   audit: GatewayAudit | undefined,
 ): Promise<RunningGateway> {
   const { logger, tracer } = environment;
-  // The background task that keeps asking the members which cluster they belong to. Disposing it stops the task.
+  // Check the listen addresses first, so that an address in use fails at once, and not after the wait for a
+  // broker.
   await ensureAddressesFree([
     ...options.listenClientUrls,
     ...(options.listenClientHttpUrls ?? []),
@@ -163,7 +168,11 @@ async function startWithAuditLog(
   const connectionOptions = { ...BROKER_CONNECTION_OPTIONS, scope: binding };
   const transport = await connectService(options, connectionOptions, environment);
   transport.onStatus((status) => logger.info("broker connection changed", { status }));
-  const watchTransport = await connectService(options, { ...connectionOptions, purpose: "watch" }, environment);
+  const watchTransport = await connectService(
+    options,
+    { ...connectionOptions, purpose: "watch" },
+    environment,
+  );
   const subjects = new Subjects(parseClusterName(options.cluster));
   const clusterWatch = await binding.watch(transport, subjects);
   const limitCounters = new LimitCounters();
@@ -175,7 +184,8 @@ async function startWithAuditLog(
       largeAnswerBytesMax: options.largeAnswerBytesMax ?? memoryBudgets.largeResponseBytes,
       wholeResponseBytes: memoryBudgets.wholeResponseBytes,
       watchStreamWindowBytes: options.watchStreamWindowBytes ?? memoryBudgets.watchStreamBytes,
-      watchWindowsBytes: options.watchStreamWindowBytes === undefined ? memoryBudgets.watchWindowsBytes : undefined,
+      watchWindowsBytes:
+        options.watchStreamWindowBytes === undefined ? memoryBudgets.watchWindowsBytes : undefined,
       gateway: randomBytes(8).readBigUInt64BE(),
       localFanout: environment.localFanout,
       isLeaderFar: environment.isLeaderFar,
@@ -243,7 +253,10 @@ function randomId(): bigint {
 
 interface ServerDependencies extends GatewayEnvironment {
   readonly binding: ClusterBinding;
-  /** The watch for other clusters of the same name on the brokers. Disposing it ends the watch. */
+  /**
+   * The background task that keeps asking the members which cluster they belong to. Disposing it stops the
+   * task.
+   */
   readonly clusterWatch: Disposable;
   readonly gateway: Gateway;
   readonly transport: Transport;
@@ -339,7 +352,10 @@ async function startServers(
     subjects,
     natsMethods(gateway, gateway.login, messageBytesMax, audit?.requests).map((natsMethod) => ({
       ...natsMethod,
-      call: metered(natsMethod.call, meters.createNatsMeter(natsMethod.service, natsMethod.method, natsMethod.rpc)),
+      call: metered(
+        natsMethod.call,
+        meters.createNatsMeter(natsMethod.service, natsMethod.method, natsMethod.rpc),
+      ),
     })),
     logFailedCall,
     {

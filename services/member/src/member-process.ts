@@ -87,8 +87,8 @@ export class MemberProcess {
    * Finds out which member this is, and starts its broker. Waits for the other initial members of a new
    * cluster.
    *
-   * @returns The raft-node, not yet started. Its `startDecision` also starts the fan-out and the gateway, and ends the
-   *   process when the member ends.
+   * @returns The raft-node, not yet started. Its `startDecision` also starts the fan-out and the gateway, and
+   *   ends the process when the member ends.
    */
   async start(): Promise<NodeProcess> {
     const startDecision = await this.#host.start();
@@ -128,7 +128,10 @@ export class MemberProcess {
     const isLocalSubject = (subject: string): boolean =>
       respondingMember(subject) === memberId || isWatchStream(subject);
     // Delivers in a microtask. Waiting for the next event loop turn would add two turns to every put.
-    const inProcessExchange = new ProcessExchange({ isOwn: isLocalSubject }, { scheduler: nextTickScheduler });
+    const inProcessExchange = new ProcessExchange(
+      { isOwn: isLocalSubject },
+      { scheduler: nextTickScheduler },
+    );
     const directConnections = createMemberDirectLink(
       this.options.directConnections,
       directHosts(this.options),
@@ -146,7 +149,11 @@ export class MemberProcess {
       lifecycleResult: { host, run: startDecision },
       quarantined: host.quarantinedDirectories,
       startDependents: (node) =>
-        this.#startClientServices(startDecision, node, { tracer: tracing.tracer, directLink, failed: onBrokerDenied }),
+        this.#startClientServices(startDecision, node, {
+          tracer: tracing.tracer,
+          directLink,
+          failed: onBrokerDenied,
+        }),
       ...(host.broker !== undefined && { broker: host.broker }),
     });
     return nodeProcess;
@@ -160,7 +167,8 @@ export class MemberProcess {
     await using cleanupStack = new AsyncDisposableStack();
     const { memberId } = identity;
     const { dataDir } = this.#settings;
-    const storeIdentity = (changedIdentity: Identity): Promise<void> => writeMemberIdentity(dataDir, changedIdentity);
+    const storeIdentity = (changedIdentity: Identity): Promise<void> =>
+      writeMemberIdentity(dataDir, changedIdentity);
     const runningIdentity = { ...identity, hasRun: true };
     const { peerUrls } = this.#host.flags();
     cleanupStack.use(

@@ -12,7 +12,8 @@ import { ServiceManagerNotifier } from "./status/service-manager-notifier";
 export async function runMember(argv: readonly string[], env: Environment): Promise<void> {
   const parseOptions = (): ParsedMemberOptions => parseOptionsOrExit(() => parseMemberOptions(argv, env));
   const parsedArguments = parseOptions();
-  const { logFormat = parsedArguments.options.logger === "zap" ? "json" : undefined } = parsedArguments.options;
+  const { logFormat = parsedArguments.options.logger === "zap" ? "json" : undefined } =
+    parsedArguments.options;
   const logger = startLog(
     toLoggerOptions("quorate", { ...parsedArguments.options, logFormat }),
     parsedArguments.options.dataDir,

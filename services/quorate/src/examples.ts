@@ -1,6 +1,9 @@
 import type { Command } from "commander";
 
-/** Examples for `--help`, by command. Most of them also appear in the manual. A test runs the manual's examples. */
+/**
+ * Examples for `--help`, by command. Most of them also appear in the manual. A test runs the manual's
+ * examples.
+ */
 export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   quorate: ["quorate dev --detach", "quorate put greeting hello", "quorate get greeting", "quorate dev stop"],
   dev: ["quorate dev", "quorate dev --members 5 --gateways 2 --detach", "quorate dev --fresh --logs"],

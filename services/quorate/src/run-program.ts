@@ -19,7 +19,10 @@ let runningCommand: Command | undefined;
 
 type ProgramMaker = () => Command;
 
-/** The behaviour that differs between `quorate`, `etcdctl` and `etcdutl`. The name under which the program was invoked decides which conventions apply. */
+/**
+ * The behaviour that differs between `quorate`, `etcdctl` and `etcdutl`. The name under which the program was
+ * invoked decides which conventions apply.
+ */
 interface CliConventions {
   /** Rearranges the arguments into the order that the commands need. */
   readonly normalizeArgs: (args: readonly string[]) => readonly string[];
@@ -34,7 +37,8 @@ const QUORATE_CONVENTIONS: CliConventions = {
   normalizeArgs: (args) => normalizeEtcdctlArgs(toQuorateArgs(args, invokedName())),
   exitCodeForError: (error) => (error instanceof CommandError ? error.exitCode : 1),
   printsStatusCode: true,
-  // `quorate version` prints the name of the exact build. `--version` prints only the version number, because scripts compare it.
+  // `quorate version` prints the name of the exact build. `--version` prints only the version number, because
+  // scripts compare it.
   versionText: QUORATE_BUILD,
 };
 

@@ -10,7 +10,10 @@ const REPLACEMENT_HINTS: Readonly<Record<string, string>> = {
   defrag: "Members free unused space by themselves.",
   "make-mirror": "`quorate export` and `quorate import` copy keys to another cluster.",
 };
-/** The etcdctl commands that `quorate` lacks, but that the `etcdctl` program can run against a Quorate cluster. */
+/**
+ * The etcdctl commands that `quorate` lacks, but that the `etcdctl` program can run against a Quorate
+ * cluster.
+ */
 const COMMANDS_WORKING_VIA_ETCDCTL: readonly string[] = ["endpoint", "snapshot", "make-mirror"];
 
 /**
@@ -31,7 +34,10 @@ export function explainUsageErrors(
     explainUsageErrors(command, `${commandPath} ${command.name()}`, toExitCode);
 }
 
-/** Rewrites an error message of the argument parser (commander) in Quorate's style. If the user has typed an etcdctl command that `quorate` lacks, adds a hint on what to use instead. */
+/**
+ * Rewrites an error message of the argument parser (commander) in Quorate's style. If the user has typed an
+ * etcdctl command that `quorate` lacks, adds a hint on what to use instead.
+ */
 export function usageErrorText(text: string): string {
   const [, firstLetter = "", restOfMessage = "", suggestion = ""] =
     /^error: (.)([^\n]*)\n?\(?([^)]*)/.exec(text) ?? [];

@@ -10,7 +10,10 @@ export const EXIT = {
   cannotListen: 64,
   /** No broker answered in time, or a broker refused the login. */
   brokerUnavailable: 69,
-  /** A write or sync failed, a thread died, or an unforeseen error ended the startup. The next start reads the state from the disk again. */
+  /**
+   * A write or sync failed, a thread died, or an unforeseen error ended the startup. The next start reads the
+   * state from the disk again.
+   */
   storageFailed: 70,
   /** A bug broke a rule on which the safety of the replica depends. */
   invariantBroken: 71,
@@ -25,7 +28,10 @@ export const EXIT = {
   fenced: 74,
   /** Another process uses this member's id or directory. */
   alreadyRunning: 75,
-  /** The broker denies a permission that the member needs, rejects the member's credentials, or has unsuitable settings. An operator must correct that. */
+  /**
+   * The broker denies a permission that the member needs, rejects the member's credentials, or has unsuitable
+   * settings. An operator must correct that.
+   */
   brokerDenied: 76,
   /** The cluster has removed this member for good. */
   memberRemoved: 77,

@@ -42,7 +42,10 @@ export const FORMATS = {
    * that time, only a build that can undo the steps opens the state.
    */
   unfinishedState: UNFINISHED_FORMAT,
-  /** The format of the row "membership" in the column `meta`. The row has this format only while a restored or recovered cluster has yet to jump to a higher revision. Otherwise the row has format 2. */
+  /**
+   * The format of the row "membership" in the column `meta`. The row has this format only while a restored or
+   * recovered cluster has yet to jump to a higher revision. Otherwise the row has format 2.
+   */
   membership: MEMBERSHIP_FORMAT,
   /**
    * The format of the file `anchor`, which records the term, the vote and the end of the log. Each of the
@@ -61,9 +64,17 @@ export const FORMATS = {
    * clusters that it replaces).
    */
   lifecycle: RECORD_FORMAT,
-  /** The format of the file `timeline.json`. A build that finds a newer format ignores the file, and gets its content from the other members. */
+  /**
+   * The format of the file `timeline.json`. A build that finds a newer format ignores the file, and gets its
+   * content from the other members.
+   */
   timeline: TIMELINE_FORMAT,
-  /** The format of the directory `prepared/`. During a takeover, `quorate member` converts etcd's data into this directory. The file `prepared.json` stores the format number. The number also covers the "loading" rows in the converted state. If a build finds another format, it converts the data again, because etcd still has the originals. */
+  /**
+   * The format of the directory `prepared/`. During a takeover, `quorate member` converts etcd's data into
+   * this directory. The file `prepared.json` stores the format number. The number also covers the "loading"
+   * rows in the converted state. If a build finds another format, it converts the data again, because etcd
+   * still has the originals.
+   */
   prepared: 1,
   /**
    * The format of the marker that a takeover from etcd writes into etcd's `member/snap/db`. The marker has no
@@ -77,7 +88,10 @@ export const FORMATS = {
   keepRevisions: 1,
   /** The files `recovery.json` and `recovered.json`, which `quorate recover` writes. */
   recovery: RECOVERY_FORMAT,
-  /** The format of the file `succession.json`. The file describes a recovery that `quorate recover` has requested, until that recovery is carried out. */
+  /**
+   * The format of the file `succession.json`. The file describes a recovery that `quorate recover` has
+   * requested, until that recovery is carried out.
+   */
   succession: SUCCESSION_FORMAT,
   /**
    * The format of the file `sources.json`, which says where the backups are, and which backups each target

@@ -15,7 +15,10 @@ export interface NodePart {
   start?(): void;
   /** Called when the member begins to serve clients. */
   serve?(): void;
-  /** Called when the member stops serving clients. It may be called twice, and even if `serve` was never called. */
+  /**
+   * Called when the member stops serving clients. It may be called twice, and even if `serve` was never
+   * called.
+   */
   stopServing?(): void;
   stop?(): void;
   /** Called twice a second, for work that is less urgent than Raft. */

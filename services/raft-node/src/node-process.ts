@@ -40,7 +40,10 @@ export interface StoppableService {
   stop(): Promise<void>;
 }
 
-/** The result of the start-up lifecycle, which decides how a member starts (such as bootstrap, join or restart). */
+/**
+ * The result of the start-up lifecycle, which decides how a member starts (such as bootstrap, join or
+ * restart).
+ */
 interface LifecycleResult {
   /** The object that has performed the lifecycle's disk and network operations. */
   readonly host: NodeHost;
@@ -63,7 +66,10 @@ export interface NodeProcessDependencies extends Pick<NodeEnvironment, "quaranti
    * are stopped before the raft-node. If they fail to start, the process exits.
    */
   readonly startDependents?: (node: RunningNode) => Promise<StoppableService>;
-  /** The broker of `quorate member`. The raft-node needs this broker. So the broker starts before the raft-node, and stops after it. */
+  /**
+   * The broker of `quorate member`. The raft-node needs this broker. So the broker starts before the
+   * raft-node, and stops after it.
+   */
   readonly broker?: StoppableService;
 }
 
@@ -90,7 +96,10 @@ export class NodeProcess {
   #probeServer: ProbeServer | undefined;
   #isStopping = false;
   #isFencingOrRestarting = false;
-  /** Notifies the other members that this member is corrupt. It is used if the corruption is found before the raft-node runs. */
+  /**
+   * Notifies the other members that this member is corrupt. It is used if the corruption is found before the
+   * raft-node runs.
+   */
   #announceCorruption: ((why: string) => Promise<void>) | undefined;
 
   constructor(
@@ -109,7 +118,9 @@ export class NodeProcess {
       void this.#shutDown(0);
     });
     try {
-      // Start the health and metrics endpoints first, so that a supervisor sees that the process is starting. Inside `quorate member`, the raft-node has no listen addresses for these endpoints, because the gateway serves them.
+      // Start the health and metrics endpoints first, so that a supervisor sees that the process is starting.
+      // Inside `quorate member`, the raft-node has no listen addresses for these endpoints, because the
+      // gateway serves them.
       this.#probeServer = await ProbeServer.listen(probeServerOptions(options), {
         logger,
         ready: this.#createReadinessChecks(),
@@ -122,7 +133,8 @@ export class NodeProcess {
         ],
         registry: createEndpointMetrics(() => this.#runningNode),
       });
-      loadEngine(); // Load the storage engine once here, so that no worker thread has to choose or compile it.
+      // Load the storage engine once here, so that no worker thread has to choose or compile it.
+      loadEngine();
       repairOverlaidData(options.dataDir, logger);
       const { host, run } = this.dependencies.lifecycleResult ?? (await this.#runLifecycle());
       const resolvedOptions = resolveNodeOptions(options, run);
@@ -156,7 +168,9 @@ export class NodeProcess {
         },
         denied: (error) => this.denied(error),
       });
-      if (this.#isFencingOrRestarting) return; // Stop here if the member is fencing itself or restarting. The process ends once the other members are notified.
+      // Stop here if the member is fencing itself or restarting. The process ends once the other members are
+      // notified.
+      if (this.#isFencingOrRestarting) return;
       await host[Symbol.asyncDispose](); // from now on the raft-node answers the other initial members
       tuneV8(options.memoryLimit);
       logger.info("member is up", {
@@ -192,14 +206,19 @@ export class NodeProcess {
       status: () => node.status(),
       files: () => readdir(memberFiles),
       replicas:
-        serviceAccountDirectory === undefined ? undefined : () => readReplicas(parsePodName(name).set, serviceAccountDirectory, process.env),
+        serviceAccountDirectory === undefined
+          ? undefined
+          : () => readReplicas(parsePodName(name).set, serviceAccountDirectory, process.env),
       requestRemoval: (request) => node.requestFromLeader({ kind: "leave", ...request }, 0),
       clock: systemClock,
       logger: this.dependencies.logger,
     });
   }
 
-  /** The member's id as shown in logs and in the fence marker (the file that records corruption). It is "unknown" if corruption is found before the id is known. */
+  /**
+   * The member's id as shown in logs and in the fence marker (the file that records corruption). It is
+   * "unknown" if corruption is found before the id is known.
+   */
   get #displayId(): string {
     const ids =
       this.#resolvedOptions ?? this.dependencies.lifecycleResult?.run.identity ?? this.options.givenIds;
@@ -217,7 +236,10 @@ export class NodeProcess {
     });
   }
 
-  /** Exits because the broker has denied an operation. The other services in this process call this method too, when the broker denies one of their operations. */
+  /**
+   * Exits because the broker has denied an operation. The other services in this process call this method
+   * too, when the broker denies one of their operations.
+   */
   denied(error: BrokerDeniedError): void {
     if (this.#isStopping) return;
     this.dependencies.logger.error(`ending: ${error.message}`);
@@ -364,7 +386,11 @@ export class NodeProcess {
     Promise.race([peerNotification, pause(ANNOUNCE_TIMEOUT_MS)]).then(healOrExit, healOrExit);
   }
 
-  /** Restarts the member if `--auto-heal` is on and the corruption is recorded in the fence marker file. The next start finds that file and heals the member. Otherwise the process exits, because without the file a restart would fail in the same way. */
+  /**
+   * Restarts the member if `--auto-heal` is on and the corruption is recorded in the fence marker file. The
+   * next start finds that file and heals the member. Otherwise the process exits, because without the file a
+   * restart would fail in the same way.
+   */
   async #healOrExit(exitCode: number): Promise<never> {
     const { autoHeal, dataDir } = this.options;
     try {
@@ -378,7 +404,10 @@ export class NodeProcess {
     process.exit(exitCode);
   }
 
-  /** Writes the fence marker file, which tells the next start that the data are corrupt. This method never throws. The write may fail because the disk itself is faulty, and the process must exit in any case. */
+  /**
+   * Writes the fence marker file, which tells the next start that the data are corrupt. This method never
+   * throws. The write may fail because the disk itself is faulty, and the process must exit in any case.
+   */
   #writeFenceMarker({ part, why }: DetectedCorruption, isOnlyCopy: boolean): FenceMarker {
     const { dataDir, name } = this.options;
     const fencedAt = new Date().toISOString();
@@ -406,7 +435,8 @@ export class NodeProcess {
    * sense.
    */
   async #failStart(error: Error): Promise<never> {
-    // If corruption keeps the state database from opening, write the same fence marker as for corruption that is found later. In both cases the data can be fetched from another member.
+    // If corruption keeps the state database from opening, write the same fence marker as for corruption that
+    // is found later. In both cases the data can be fetched from another member.
     if (error instanceof CorruptStateError)
       this.#writeFenceMarker({ part: "state", why: error.message }, error.isOnlyCopy);
     else if (this.options.autoHeal && isCorruption(error))

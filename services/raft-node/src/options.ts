@@ -47,7 +47,10 @@ import {
 export interface NodeOptions extends ParsedNodeOptions {
   readonly memberId: MemberId;
   readonly clusterId: bigint;
-  /** The cluster's lineage as stored in the member's record, without the cluster id. Default: the cluster replaces no other cluster, and has no nonce to tell it from a cluster with the same id. */
+  /**
+   * The cluster's lineage as stored in the member's record, without the cluster id. Default: the cluster
+   * replaces no other cluster, and has no nonce to tell it from a cluster with the same id.
+   */
   readonly lineage?: Omit<Lineage, "clusterId"> | undefined;
 }
 
@@ -62,11 +65,20 @@ export interface ParsedNodeOptions extends BrokerSettings, LogSettings, TlsSetti
   readonly dataDir: string;
   readonly initialCluster: readonly InitialMember[];
   readonly initialClusterState: "new" | "join" | "existing";
-  /** Makes this member the only member of a new cluster, after the old cluster has permanently lost its majority. See `startup/force-new-cluster/`. */
+  /**
+   * Makes this member the only member of a new cluster, after the old cluster has permanently lost its
+   * majority. See `startup/force-new-cluster/`.
+   */
   readonly forceNewCluster: boolean;
-  /** True if the raft-node runs inside `quorate member`. The embedded broker of that command rejects former members. */
+  /**
+   * True if the raft-node runs inside `quorate member`. The embedded broker of that command rejects former
+   * members.
+   */
   readonly isInMember?: boolean;
-  /** The log index from `--void-entry`. If requests in that entry fail to apply, they are skipped, so that the cluster can go on. See `apply/`. */
+  /**
+   * The log index from `--void-entry`. If requests in that entry fail to apply, they are skipped, so that the
+   * cluster can go on. See `apply/`.
+   */
   readonly voidEntry?: number | undefined;
   readonly clientUrls: readonly string[];
   /** The advertised peer URLs. If there are none, the member list shows the URLs of the brokers. */
@@ -84,7 +96,10 @@ export interface ParsedNodeOptions extends BrokerSettings, LogSettings, TlsSetti
   readonly autoCompaction: AutoCompaction | undefined;
   /** The storage quota. Infinity: no quota. */
   readonly quotaBytes: number;
-  /** Whether an alarm ends by itself once its cause is gone ("auto"), or only when an operator disarms it ("manual"). */
+  /**
+   * Whether an alarm ends by itself once its cause is gone ("auto"), or only when an operator disarms it
+   * ("manual").
+   */
   readonly alarmClear: AlarmClearing;
   readonly autoHeal: boolean;
   /** How long a voter must be unresponsive before a spare replaces it, such as "1m". */
@@ -385,7 +400,8 @@ function checkInitialClusterByNames(options: OptionsOf<typeof NODE_OPTIONS>): st
   const initialMembers = parseInitialMembers(initialCluster, cluster);
   if (
     (["name", "id"] as const).some(
-      (uniqueField) => new Set(initialMembers.map((member) => member[uniqueField])).size < initialMembers.length,
+      (uniqueField) =>
+        new Set(initialMembers.map((member) => member[uniqueField])).size < initialMembers.length,
     )
   )
     return ["--initial-cluster names a member or a peer URL twice"];
@@ -432,7 +448,9 @@ export function parseNodeOptions(argv: readonly string[], env: Environment): Par
     memberId === undefined
       ? undefined
       : { memberId: parseHexId(memberId), clusterId: parseHexId(clusterId!) };
-  const clusterState = mustJoin ? "join" : (parsedFlags.initialClusterState ?? (givenIds ? "existing" : "new"));
+  const clusterState = mustJoin
+    ? "join"
+    : (parsedFlags.initialClusterState ?? (givenIds ? "existing" : "new"));
   const initialCluster = parseInitialMembers(
     parsedFlags.initialCluster ?? (clusterState === "new" ? [name] : []),
     cluster,
@@ -445,7 +463,8 @@ export function parseNodeOptions(argv: readonly string[], env: Environment): Par
     initialCluster,
     initialClusterState: clusterState,
     autoHeal: parsedFlags.autoHeal || mustJoin,
-    // The role "return" lets a process only replace its own earlier identity. It is used if the ids are given as flags, so that a standby that an operator has removed doesn't add itself again.
+    // The role "return" lets a process only replace its own earlier identity. It is used if the ids are given
+    // as flags, so that a standby that an operator has removed doesn't add itself again.
     requestedRole: givenIds === undefined || mustJoin ? requestedRoleOf(parsedFlags) : "return",
     cluster: parseClusterName(cluster),
     listenMetricsUrls: parsedFlags.listenMetricsUrls ?? [],
@@ -458,7 +477,9 @@ parseNodeOptions.variables = parseFlags.variables;
 /** Validates the {@link NODE_SETTINGS}, and returns one error message for each invalid setting. */
 export function checkNodeSettings(settings: NodeSettings): string[] {
   const isAutoHealAfterValid = (parseDurationMs(settings.autoHealAfter) ?? 0) >= INTERVAL_MS_MIN;
-  const errorMessages = isAutoHealAfterValid ? [] : ["--auto-heal-after needs a time such as 30s or 10m, 1s at least"];
+  const errorMessages = isAutoHealAfterValid
+    ? []
+    : ["--auto-heal-after needs a time such as 30s or 10m, 1s at least"];
   for (const name of ["corruptCheckTime", "scrubInterval"] as const)
     if (parseDurationMs(settings[name]) === undefined)
       errorMessages.push(`--${flagName(name)} needs a time such as 30m or 24h, or 0`);

@@ -101,7 +101,10 @@ export interface RaftNodeDependencies
     Pick<SiteRequestHandlerDependencies, "failover">,
     Pick<NodeWitnessDependencies, "witness">,
     Pick<NodeServerDependencies, "waits" | "backupsReported" | "backupMemory"> {
-  /** Returns the facts about this machine for the member's status, such as memory and disk space. `RaftNode` adds the fields that this type omits. */
+  /**
+   * Returns the facts about this machine for the member's status, such as memory and disk space. `RaftNode`
+   * adds the fields that this type omits.
+   */
   readonly machine: () => Omit<
     ReturnType<NodeServerDependencies["machine"]>,
     "space" | "spares" | "absences" | "sites" | "standbys"
@@ -153,9 +156,16 @@ export interface NodeCounts extends Readonly<ReadCounts> {
 
 /** How often the leader looks for expired leases (etcd: 500 ms). A lease may outlive its TTL by as much. */
 const LEASE_SCAN_MS = 500;
-/** After a recovery, this member needs data from the recovery's source member. This is how many lease scans (3 seconds in all) it waits for that member while it has no leader. After that, it accepts requests anyway, so that an operator can log in. */
+/**
+ * After a recovery, this member needs data from the recovery's source member. This is how many lease scans (3
+ * seconds in all) it waits for that member while it has no leader. After that, it accepts requests anyway, so
+ * that an operator can log in.
+ */
 const RECOVERY_SOURCE_WAIT_TICKS = 3000 / LEASE_SCAN_MS;
-/** The timeouts of a snapshot fetch. The fetch is abandoned after `giveUpMs`, which is slightly shorter than the time for which the sender keeps an idle snapshot open. */
+/**
+ * The timeouts of a snapshot fetch. The fetch is abandoned after `giveUpMs`, which is slightly shorter than
+ * the time for which the sender keeps an idle snapshot open.
+ */
 const SNAPSHOT_TIMEOUTS = { responseTimeoutMs: 2000, giveUpMs: 25_000 };
 
 /**
@@ -187,7 +197,9 @@ export class RaftNode {
   readonly #healer: Healer;
   readonly #siteRequestHandler: SiteRequestHandler;
   readonly #witness: NodeWitness;
-  /** Asks the leader whether this member was removed while it was out of contact. Only set with `--auto-heal`. */
+  /**
+   * Asks the leader whether this member was removed while it was out of contact. Only set with `--auto-heal`.
+   */
   readonly #removalCheck: RemovalCheck | undefined;
   readonly #corruptionMonitor: CorruptionMonitor;
   readonly #hashCheck: HashCheck;
@@ -206,7 +218,11 @@ export class RaftNode {
   /** All components of the raft-node, with their hooks for start, stop, ticks and reports. */
   readonly #parts: NodeParts;
   #hasStartedServing = false;
-  /** Whether the applied state belongs to the current cluster. For that, the state must have the member list, from the log or a snapshot. After a restore or recovery, it must also include the revision jump, which raises the revision above all that clients may have seen. */
+  /**
+   * Whether the applied state belongs to the current cluster. For that, the state must have the member list,
+   * from the log or a snapshot. After a restore or recovery, it must also include the revision jump, which
+   * raises the revision above all that clients may have seen.
+   */
   #hasClusterState = false;
   #isLeavingAfterCorruption = false;
   #isStatusEndpointOpen = false;
@@ -229,7 +245,8 @@ export class RaftNode {
     const { start, position, membership, condition, onCorrupt, removed: onRemoved } = dependencies;
     const { memberId } = options.raft;
     const { clusterId } = start.identity;
-    // The Raft loop and the other components depend on each other, and the loop doesn't exist yet. So the components get a reference that looks up the loop for each message.
+    // The Raft loop and the other components depend on each other, and the loop doesn't exist yet. So the
+    // components get a reference that looks up the loop for each message.
     const raft: ActorRef<RaftMessage> = { tell: (message) => this.#consensus.tell(message) };
     const view = (): NodeView => this.#consensus.view();
 
@@ -310,7 +327,9 @@ export class RaftNode {
       {
         ...options.healing,
         placement: options.placement,
-        // After a recovery, the former members rejoin as new members, so they must be admitted even without `--auto-heal`. After a failover that is unnecessary, because the former members are still in the member list.
+        // After a recovery, the former members rejoin as new members, so they must be admitted even without
+        // `--auto-heal`. After a failover that is unnecessary, because the former members are still in the
+        // member list.
         admitsOnlyReplacements:
           !options.autoHeal && !options.lineage?.ancestors.some(({ isFailover }) => isFailover !== true),
         memberId,
@@ -461,7 +480,10 @@ export class RaftNode {
     return this.#witness;
   }
 
-  /** Checks whether another member has disappeared from the brokers, which means that it has no subscription there. See `PeerLink.probe`. */
+  /**
+   * Checks whether another member has disappeared from the brokers, which means that it has no subscription
+   * there. See `PeerLink.probe`.
+   */
   probe(member: MemberId, withinMs: number, onResult: (isAbsent: boolean) => void): void {
     this.#consensus.peers.probe(member, withinMs, onResult);
   }
@@ -477,7 +499,9 @@ export class RaftNode {
   /** Whether this member serves clients, and is not about to stop. */
   get isServing(): boolean {
     return (
-      this.#hasStartedServing && !this.#isLeavingAfterCorruption && this.#consensus.view().raft.repairUntil === undefined
+      this.#hasStartedServing &&
+      !this.#isLeavingAfterCorruption &&
+      this.#consensus.view().raft.repairUntil === undefined
     );
   }
 
@@ -524,7 +548,10 @@ export class RaftNode {
     return leader !== undefined && this.isServing && this.#healer.sites[hexId(leader)] !== site;
   }
 
-  /** Keeps the history from `revision` on for a limited time, even if it gets compacted. The watch fan-out in this process still needs that history. `undefined` releases it. */
+  /**
+   * Keeps the history from `revision` on for a limited time, even if it gets compacted. The watch fan-out in
+   * this process still needs that history. `undefined` releases it.
+   */
   keepHistoryFrom(revision: Revision | undefined): void {
     this.#applier.tell({ kind: "keep-history", from: revision });
   }
@@ -621,12 +648,18 @@ export class RaftNode {
       {
         serve: () => this.#server.open(),
         stopServing: () => this.#server.close(),
-        // After a recovery, the source member (whose data the cluster continues with) may never appear. The operator must then be able to log in here and fail over again. So the request server opens after a timeout, but watches are not served yet. A restored member without a leader accepts logins too, for `quorate doctor`.
+        // After a recovery, the source member (whose data the cluster continues with) may never appear. The
+        // operator must then be able to log in here and fail over again. So the request server opens after a
+        // timeout, but watches are not served yet. A restored member without a leader accepts logins too, for
+        // `quorate doctor`.
         tick: () => {
           const isRecoveryPending = this.#awaitsRecovery || hasPendingRevisionJump(this.#membership);
           this.#ticksWaitingForRecoverySource =
             isRecoveryPending && !view().raft.leader ? this.#ticksWaitingForRecoverySource + 1 : 0;
-          if (this.#ticksWaitingForRecoverySource === RECOVERY_SOURCE_WAIT_TICKS && !this.#isLeavingAfterCorruption)
+          if (
+            this.#ticksWaitingForRecoverySource === RECOVERY_SOURCE_WAIT_TICKS &&
+            !this.#isLeavingAfterCorruption
+          )
             this.#server.open();
         },
       },
@@ -636,7 +669,8 @@ export class RaftNode {
         reports: {
           feed: forwardToFeedServer,
           "history-answer": forwardToFeedServer,
-          // Save the trace of the answered proposals for the next feed report, which contains their events. This must happen now, because the Raft loop ends the traces when it handles the responses.
+          // Save the trace of the answered proposals for the next feed report, which contains their events.
+          // This must happen now, because the Raft loop ends the traces when it handles the responses.
           answers: ({ responses }) => {
             if (tracer.enabled) this.#feedServer.nextTrace = consensus.loop.traceOf(responses);
           },
@@ -770,7 +804,9 @@ export class RaftNode {
       applier: this.#spaceMonitor.withKeySampling(this.#applier),
       onTick: () => {
         this.#slowTicker.nudge();
-        // The version raiser and the attribute publisher run on every Raft tick, because their work is urgent. Until the cluster version is raised, a new cluster can't have users and stores large values twice. Until this member's attributes are in the log, the member counts as never started.
+        // The version raiser and the attribute publisher run on every Raft tick, because their work is
+        // urgent. Until the cluster version is raised, a new cluster can't have users and stores large values
+        // twice. Until this member's attributes are in the log, the member counts as never started.
         this.#versionRaiser.tick();
         this.#attributePublisher.tick();
       },
@@ -812,7 +848,8 @@ export class RaftNode {
         if (this.#hasClusterState || this.#precedesRevisionJump(membership)) return;
         this.#hasClusterState = true;
         this.#serve();
-        // After a recovery, the source member (whose data the cluster continues with) is the only voter. So it campaigns without waiting for an election timeout.
+        // After a recovery, the source member (whose data the cluster continues with) is the only voter. So
+        // it campaigns without waiting for an election timeout.
         if (!this.#isFenced && this.#precedesRecovery(this.dependencies.membership))
           this.#consensus.tell({ kind: "campaign", term: this.raftStatus.term });
       },
@@ -868,7 +905,11 @@ export class RaftNode {
     );
   }
 
-  /** Whether the state still has the revisions from before a restore or recovery. Both of these make the revision jump to a higher value. A watcher that started before the jump would continue across it, and never learn that writes were lost. */
+  /**
+   * Whether the state still has the revisions from before a restore or recovery. Both of these make the
+   * revision jump to a higher value. A watcher that started before the jump would continue across it, and
+   * never learn that writes were lost.
+   */
   #precedesRevisionJump(membership: Membership): boolean {
     const { clusterId, refoundedFrom } = this.dependencies.start.identity;
     // After `--force-new-cluster`, the log begins with the entries of the former cluster. That is true even
@@ -883,7 +924,11 @@ export class RaftNode {
     return precedesRecovery({ ancestors: [], ...this.options.lineage, clusterId }, membership);
   }
 
-  /** Whether this member has joined a recovered cluster, but still lacks the log entry that begins that cluster. The entry comes from the source member, whose data the cluster continues with. If the source member is lost, another failover must be possible with this member's data. */
+  /**
+   * Whether this member has joined a recovered cluster, but still lacks the log entry that begins that
+   * cluster. The entry comes from the source member, whose data the cluster continues with. If the source
+   * member is lost, another failover must be possible with this member's data.
+   */
   get #awaitsRecovery(): boolean {
     const { repairUntil, isStateIntact } = this.raftStatus;
     return isStateIntact && repairUntil?.index === 0 && this.#precedesRecovery(this.#membership);

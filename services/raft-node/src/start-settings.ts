@@ -87,7 +87,10 @@ export function checkStartSettings(settings: JoinSettings): string[] {
   return problems;
 }
 
-/** Validates `--initial-cluster-without`, the initial members that the others don't wait for. Returns the error messages. */
+/**
+ * Validates `--initial-cluster-without`, the initial members that the others don't wait for. Returns the
+ * error messages.
+ */
 export function checkOmittedMembers(
   omittedNames: readonly string[] | undefined,
   initialMembers: readonly Pick<InitialMember, "name">[],
@@ -102,7 +105,10 @@ export function checkOmittedMembers(
   return ["--initial-cluster-without leaves no majority of the initial members"];
 }
 
-/** Returns the role that this process requests when it joins a cluster that has no member of its name. "return" requests no new role: the process may only replace the member of its name. */
+/**
+ * Returns the role that this process requests when it joins a cluster that has no member of its name.
+ * "return" requests no new role: the process may only replace the member of its name.
+ */
 export function requestedRoleOf({
   join,
   spare,

@@ -100,7 +100,10 @@ export interface RunningNode extends MeasuredNode, Pick<RaftNode, "setReportProv
   isLeaderAtOtherSite(): boolean;
   /** Retains compacted history for the fan-out of this process. See {@link RaftNode.keepHistoryFrom}. */
   keepHistoryFrom: RaftNode["keepHistoryFrom"];
-  /** Asks the brokers whether another member has lost its subscription, which means that it is down or disconnected. See {@link RaftNode.probe}. */
+  /**
+   * Asks the brokers whether another member has lost its subscription, which means that it is down or
+   * disconnected. See {@link RaftNode.probe}.
+   */
   probe(member: MemberId, settled: (isAbsent: boolean) => void): void;
   /** Returns another cluster of the same name that this member has detected, if any. */
   otherCluster(): OtherCluster | undefined;
@@ -109,7 +112,10 @@ export interface RunningNode extends MeasuredNode, Pick<RaftNode, "setReportProv
    * {@link RivalClusterMonitor} may tell the broker which peers to connect to.
    */
   mayBeClone(): boolean;
-  /** Stops this member from voting, at once. If the member has writes that the cluster lacks, it records that in the cluster's timeline of events. */
+  /**
+   * Stops this member from voting, at once. If the member has writes that the cluster lacks, it records that
+   * in the cluster's timeline of events.
+   */
   retire(hasOwnWrites: boolean): Promise<void>;
   /** Whether this member has the only copy of the cluster's state. See {@link RaftNode.isOnlyCopy}. */
   isOnlyCopy(): boolean;
@@ -147,14 +153,20 @@ const TICKS_PER_ELECTION_TIMEOUT = 10;
  * this process and its broker, and must be sent before the restart.
  */
 const FAILOVER_RESTART_DELAY_MS = 300;
-/** An operator confirms a recovery when running `quorate recover`. For this long afterwards, the member assumes that the former cluster still has no leader. A later start must check that. */
+/**
+ * An operator confirms a recovery when running `quorate recover`. For this long afterwards, the member
+ * assumes that the former cluster still has no leader. A later start must check that.
+ */
 const RECENT_RECOVERY_MS = 60_000;
 /**
  * The timing of the probes between members. With these values, health checks detect a broken link between two
  * followers within ten seconds.
  */
 const PROBE_TIMING = { everyMs: 4000, responseTimeoutMs: 2000 };
-/** The limits of the readiness check. A member is ready only if it lags by at most `lagEntriesMax` entries. So it catches up before a rolling restart stops the next member. */
+/**
+ * The limits of the readiness check. A member is ready only if it lags by at most `lagEntriesMax` entries. So
+ * it catches up before a rolling restart stops the next member.
+ */
 const READINESS_LIMITS = { lagEntriesMax: 1000, responseTimeoutMs: 1000 };
 
 /**
@@ -196,7 +208,8 @@ export async function startNode(
     report: (message) => lateBound.node?.reports.tell(message),
     meters,
   });
-  // The member's record file is migrated to the current format only after the data have been opened. Version 0.4.0 can't read that format. If this start rejects the data, version 0.4.0 can thus still use them.
+  // The member's record file is migrated to the current format only after the data have been opened. Version
+  // 0.4.0 can't read that format. If this start rejects the data, version 0.4.0 can thus still use them.
   migrateRecord(options.dataDir);
   const startHistory = await recordStart(
     options.dataDir,
@@ -254,7 +267,8 @@ export async function startNode(
       },
     ),
   );
-  // The first start after a recovery doesn't query the other voters. Its state still lists the lost voters, and waiting for them would only prolong the outage.
+  // The first start after a recovery doesn't query the other voters. Its state still lists the lost voters,
+  // and waiting for them would only prolong the outage.
   const isFirstStartAfterRecovery = precedesRecovery(lineage, openedData.membership);
   if (!isNewMember && !isFirstStartAfterRecovery) await rivalClusterMonitor.checkVoters();
   const isRecentRecovery =
@@ -396,7 +410,10 @@ function createFailoverHooks({
   };
 }
 
-/** Collects the status of this member and of the others in its cluster that answer, and the time of the newest write. */
+/**
+ * Collects the status of this member and of the others in its cluster that answer, and the time of the newest
+ * write.
+ */
 async function surveyMembers(
   node: RaftNode,
   timeline: Timeline,

@@ -115,7 +115,10 @@ export interface FanoutDependencies extends Pick<FeedFollowerDependencies, "pref
   readonly home?: HomeMember | undefined;
   /** The NATS connection to the subscribers of watches: gateways and applications. */
   readonly transport: Transport;
-  /** A separate NATS connection to the raft-nodes, so that slow subscribers don't delay the feed of applied events. */
+  /**
+   * A separate NATS connection to the raft-nodes, so that slow subscribers don't delay the feed of applied
+   * events.
+   */
   readonly feedTransport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
@@ -149,9 +152,14 @@ const COMMANDS_PER_REQUEST_MAX = BATCH_ENTRIES_FACTOR * LIST_ENTRIES_MAX;
  * four bytes.
  */
 const DECODED_COMMAND_BYTES = 48;
-/** The maximum number of deliveries (messages to a subscriber) that one watch stream may have unacknowledged. */
+/**
+ * The maximum number of deliveries (messages to a subscriber) that one watch stream may have unacknowledged.
+ */
 const DELIVERIES_MAX = 256;
-/** A soft size limit for the past events that one watcher gets in one delivery. The revision that reaches the limit is still sent in full. */
+/**
+ * A soft size limit for the past events that one watcher gets in one delivery. The revision that reaches the
+ * limit is still sent in full.
+ */
 const ITEM_BYTES_MAX = 256 * 1024;
 /**
  * The maximum number of in-memory events that are replayed to watchers in one step. A step takes a few
@@ -160,7 +168,10 @@ const ITEM_BYTES_MAX = 256 * 1024;
 const REPLAY_EVENTS_MAX = 4096;
 /** The default limit for the bytes of large deliveries that the actor sends in one turn. */
 const DELIVERY_TURN_BYTES = 1024 * 1024;
-/** The byte limit of one turn, divided by this number, is the size above which a delivery counts as large. By default that is 4 KiB. */
+/**
+ * The byte limit of one turn, divided by this number, is the size above which a delivery counts as large. By
+ * default that is 4 KiB.
+ */
 const LARGE_DELIVERIES_PER_TURN_MAX = 256;
 /** A watch stream is closed if its subscriber sends nothing for this long. */
 const STREAM_IDLE_TIMEOUT_MS = 6000;
@@ -175,9 +186,15 @@ const EVENT_WINDOW_BYTES = 4 * 1024 * 1024;
  * renewal. The Raft leader waits for the same time before it elects another fan-out.
  */
 const PUBLISHER_LEASE_MS = 3000;
-/** Applications' requests wait in a fair queue, which weighs each request by its size plus this overhead. The overhead is roughly the memory that a waiting request takes. */
+/**
+ * Applications' requests wait in a fair queue, which weighs each request by its size plus this overhead. The
+ * overhead is roughly the memory that a waiting request takes.
+ */
 const REQUEST_OVERHEAD_BYTES = 1024;
-/** The limits of the fair queue for applications' requests, in bytes: how much is handled in one turn, and how much may wait. */
+/**
+ * The limits of the fair queue for applications' requests, in bytes: how much is handled in one turn, and how
+ * much may wait.
+ */
 const APPLICATION_SCHEDULER_OPTIONS = {
   costPerTurn: 256 * REQUEST_OVERHEAD_BYTES,
   waitingCostMax: 16 * 1024 * REQUEST_OVERHEAD_BYTES,
@@ -364,7 +381,9 @@ export class Fanout {
         transport.subscribe(subjects.api("watch", "stream.events"), this.#jsonRequests.respondWithStatus),
       );
     this.#quotas.start();
-    this.#tickTimer = setAlignedInterval(clock, ACTOR_TICK_INTERVAL_MS, () => this.#mailbox.tell({ kind: "tick" }));
+    this.#tickTimer = setAlignedInterval(clock, ACTOR_TICK_INTERVAL_MS, () =>
+      this.#mailbox.tell({ kind: "tick" }),
+    );
     this.#service = await transport.serve({
       name: SERVICE_NAME.fanout,
       version: QUORATE_VERSION,
@@ -397,7 +416,11 @@ export class Fanout {
     await this.#service?.stop();
   }
 
-  /** Returns what this fan-out announces in service discovery for a subject. The state "spread" means that the fan-out is ready, and that a client should open its next stream at another fan-out. That balances the load, because a stream stays with the fan-out that opened it. */
+  /**
+   * Returns what this fan-out announces in service discovery for a subject. The state "spread" means that the
+   * fan-out is ready, and that a client should open its next stream at another fan-out. That balances the
+   * load, because a stream stays with the fan-out that opened it.
+   */
   #instanceOptions(subject: string): InstanceOptions {
     return {
       subjects: [subject],
@@ -432,7 +455,8 @@ export class Fanout {
    * has received everything published before it.
    */
   #flush(): void {
-    const reportFlushResult = (isConfirmed: boolean): void => this.#mailbox.tell({ kind: "flushed", isConfirmed });
+    const reportFlushResult = (isConfirmed: boolean): void =>
+      this.#mailbox.tell({ kind: "flushed", isConfirmed });
     this.dependencies.transport.flush().then(
       () => reportFlushResult(true),
       () => reportFlushResult(false), // the connection is down or broke, so published messages may be lost
@@ -515,7 +539,11 @@ export class Fanout {
     else this.#mailbox.tell(request);
   }
 
-  /** Returns true if the watch's delivery subject is an inbox of the request's sender. The check keeps an application from directing a stream at the subject of a service. The prefix of the reply subject is accepted too, because a connection may have an inbox prefix of its own, outside Quorate's subjects. */
+  /**
+   * Returns true if the watch's delivery subject is an inbox of the request's sender. The check keeps an
+   * application from directing a stream at the subject of a service. The prefix of the reply subject is
+   * accepted too, because a connection may have an inbox prefix of its own, outside Quorate's subjects.
+   */
   #isInboxOf(reply: string, deliverSubject: string): boolean {
     const [replyPrefix] = reply.split(".", 1);
     const allowedInboxPrefixes = [`${ANONYMOUS_INBOX}.`, this.dependencies.subjects.inbox("")];
@@ -549,7 +577,9 @@ export class Fanout {
     { payload, reply }: InboundMessage,
     refuse = (): void => undefined,
   ): void => {
-    // A message without a reply subject doesn't reveal its sender, so it can't be queued by sender. Such messages share two queues: one for closing streams, and one for acknowledgements. A flood of closes then doesn't delay the acknowledgements.
+    // A message without a reply subject doesn't reveal its sender, so it can't be queued by sender. Such
+    // messages share two queues: one for closing streams, and one for acknowledgements. A flood of closes
+    // then doesn't delay the acknowledgements.
     const isClose = request.kind === "control" && request.control.close;
     const anonymousFlow = isClose ? "closes" : "acknowledgements";
     const senderAddress = reply === undefined ? anonymousFlow : callerFromReplySubject(reply);

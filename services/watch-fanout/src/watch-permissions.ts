@@ -105,7 +105,10 @@ export class WatchPermissions {
     return this.isAuthRequired || this.#accessControl.state.users.size > 0;
   }
 
-  /** The fan-out's version of the users and roles. It is sent with events, and a gateway must know that version before it passes them on. */
+  /**
+   * The fan-out's version of the users and roles. It is sent with events, and a gateway must know that
+   * version before it passes them on.
+   */
   get stamp(): AuthStamp {
     return { authVersion: authVersionOf(this.#accessControl.state) };
   }
@@ -118,7 +121,10 @@ export class WatchPermissions {
     this.#authVersionAtNode = authVersion;
   }
 
-  /** Records whether authentication is on, and the version of the users and roles. The followed raft-node reports both about once a second, together with its revision. */
+  /**
+   * Records whether authentication is on, and the version of the users and roles. The followed raft-node
+   * reports both about once a second, together with its revision.
+   */
   onPosition({ isAuthEnabled, authVersion }: FeedPosition): void {
     this.#isAuthEnabledAtNode = isAuthEnabled;
     this.#authVersionAtNode = authVersion;
@@ -163,7 +169,8 @@ export class WatchPermissions {
   flowOf({ token, service }: Application, reply: string): StreamFlow {
     const { tokens } = this;
     const caller =
-      this.#accessControl.state.isEnabled && authenticateCaller({ access: this.#accessControl, tokens }, token);
+      this.#accessControl.state.isEnabled &&
+      authenticateCaller({ access: this.#accessControl, tokens }, token);
     return flowOfSender({
       caller: typeof caller === "object" ? caller : undefined,
       address: callerFromReplySubject(reply),

@@ -1,5 +1,10 @@
 import { hexId, randomPick } from "@quorate/base";
-import { remedyForOtherCluster, type AdmissionRefusal, type LeaderRefusal, type Remedy } from "@quorate/lifecycle";
+import {
+  remedyForOtherCluster,
+  type AdmissionRefusal,
+  type LeaderRefusal,
+  type Remedy,
+} from "@quorate/lifecycle";
 import { compareLogEnds } from "@quorate/lineage";
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";

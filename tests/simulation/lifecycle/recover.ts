@@ -36,7 +36,11 @@ type CopiesByDescription = SurveyWithCopies["dataCopies"];
  */
 export type Pause = "prompt" | "laterSurvey" | "laterWitness";
 
-const UNREAD_BACKUP = { name: BACKUP_COPY_NAME, why: "its store is down", howToRead: "Make the store readable." };
+const UNREAD_BACKUP = {
+  name: BACKUP_COPY_NAME,
+  why: "its store is down",
+  howToRead: "Make the store readable.",
+};
 
 /**
  * One run of `quorate recover`. It pauses where the command waits, so that accidents can happen meanwhile.

@@ -232,7 +232,11 @@ export class StartHost implements LifecycleHost {
     const stored = storedRecoveryIntent(disk.record);
     const intent = stored ?? disk.inPlaceIntent!;
     this.#disconnect();
-    const obstacle = findIntentObstacle(intent, disk, disk.data === undefined ? "unreadable" : this.#logEnd());
+    const obstacle = findIntentObstacle(
+      intent,
+      disk,
+      disk.data === undefined ? "unreadable" : this.#logEnd(),
+    );
     if (obstacle === undefined) {
       const formerId = disk.data!.clusterId;
       applyInPlaceRecovery(this.machine, intent);

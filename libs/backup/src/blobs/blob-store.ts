@@ -6,7 +6,10 @@ export interface BlobInfo {
   readonly bytes: number;
   /** When the blob was completed, in milliseconds since 1970 by the store's clock. */
   readonly modifiedAt: number;
-  /** True if the blob may be unreadable: either this process seems to lack the permission, or the blob is in an archive storage class. Only a read can confirm that. */
+  /**
+   * True if the blob may be unreadable: either this process seems to lack the permission, or the blob is in
+   * an archive storage class. Only a read can confirm that.
+   */
   readonly mayBeUnreadable?: boolean;
 }
 
@@ -45,7 +48,10 @@ export interface BlobStore extends AsyncDisposable {
   /** If a request is being retried, the reason why its last attempt failed. Otherwise `undefined`. */
   readonly retryReason?: string | undefined;
 
-  /** True if deleting a blob leaves no delete marker (a tombstone, as in a versioned S3 bucket). A listing has to scan such markers, which slows it down. */
+  /**
+   * True if deleting a blob leaves no delete marker (a tombstone, as in a versioned S3 bucket). A listing has
+   * to scan such markers, which slows it down.
+   */
   readonly hasNoDeleteMarkers?: boolean | undefined;
 
   /**
@@ -103,7 +109,10 @@ export interface UnopenedBlobStore {
    * settings. The address holds no credentials.
    */
   readonly address: string;
-  /** If a request is being retried, the reason why its last attempt failed. Unlike {@link BlobStore.retryReason}, this also covers the requests that `open` makes. */
+  /**
+   * If a request is being retried, the reason why its last attempt failed. Unlike
+   * {@link BlobStore.retryReason}, this also covers the requests that `open` makes.
+   */
   readonly retryReason?: string | undefined;
   /** @throws {BlobStoreError} The store can't be used now. */
   open(): Promise<BlobStore>;

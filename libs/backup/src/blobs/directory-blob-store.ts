@@ -158,7 +158,9 @@ export class DirectoryBlobStore implements BlobStore {
     await this.#withStoreError(async () => {
       await unlink(path).catch(ignoreMissing);
       await syncDirectories(dirname(path), dirname(path)).catch(ignoreDiskFull).catch(ignoreMissing);
-      // Remove the parent directories that have become empty. The first directory of the blob's name is kept, because new blobs get the same owner as that directory. It is removed only if the blob was directly in it.
+      // Remove the parent directories that have become empty. The first directory of the blob's name is kept,
+      // because new blobs get the same owner as that directory. It is removed only if the blob was directly
+      // in it.
       let directory = dirname(name);
       while (
         (await removeIfEmpty(this.location, join(this.location, directory))) &&

@@ -10,7 +10,11 @@ const NON_FILE_ERROR_CODES: readonly unknown[] = [
   ...["ECONNABORTED", "ECONNREFUSED", "ECONNRESET"],
 ];
 
-/** True if the error may concern only one file or directory. Every error code counts, except the codes that come from the process, the mount or the network. The check works by exclusion, because file systems report corruption with too many codes to list. */
+/**
+ * True if the error may concern only one file or directory. Every error code counts, except the codes that
+ * come from the process, the mount or the network. The check works by exclusion, because file systems report
+ * corruption with too many codes to list.
+ */
 export function isFileSpecificError(error: unknown): boolean {
   return errnoCodeOf(error) !== undefined && !hasErrorCode(error, NON_FILE_ERROR_CODES);
 }

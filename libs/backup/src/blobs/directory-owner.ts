@@ -1,4 +1,7 @@
-// Blobs are readable only by their owner. Suppose that root makes a backup by hand and stays its owner. Then the backup agent's user can neither restore nor remove that backup. So when root creates a file, it first changes the file's owner to the owner of the backup target. Only then does the file get its final name. A file is thus never visible with the wrong owner, even after a crash.
+// Blobs are readable only by their owner. Suppose that root makes a backup by hand and stays its owner. Then
+// the backup agent's user can neither restore nor remove that backup. So when root creates a file, it first
+// changes the file's owner to the owner of the backup target. Only then does the file get its final name. A
+// file is thus never visible with the wrong owner, even after a crash.
 import { randomUUID } from "node:crypto";
 import { constants } from "node:fs";
 import { lstat, mkdir, open, rename, rmdir, stat, type FileHandle } from "node:fs/promises";
@@ -75,7 +78,10 @@ async function makeOwnedDirectory(owner: Owner, path: string): Promise<void> {
   await tryChown(owner, directory);
 }
 
-/** Returns the path of a directory and of each of its parents, shortest first. For `a/b`, these are `a` and `a/b`. */
+/**
+ * Returns the path of a directory and of each of its parents, shortest first. For `a/b`, these are `a` and
+ * `a/b`.
+ */
 function pathPrefixes(directory: string): string[] {
   return directory === "." ? [] : [...pathPrefixes(dirname(directory)), directory];
 }

@@ -270,7 +270,9 @@ export class S3BlobStore implements BlobStore {
       await this.bucket
         .send(new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts } }))
         .catch(async (error: unknown) => {
-          // The request that completes the upload may succeed while its response is lost. The retry then fails, because the upload no longer exists. The blob didn't exist before, so a blob of the right size proves that the upload succeeded.
+          // The request that completes the upload may succeed while its response is lost. The retry then
+          // fails, because the upload no longer exists. The blob didn't exist before, so a blob of the right
+          // size proves that the upload succeeded.
           if ((await this.#stat(name))?.bytes !== uploadedBytes) throw error;
         });
     } catch (error) {

@@ -27,7 +27,10 @@ export interface S3Limits {
    * limit.
    */
   readonly idleMs: number;
-  /** Replaces `idleMs` for requests that may take minutes without any traffic. Those are the completion of a multipart upload, and a listing for which the server must scan many delete markers. */
+  /**
+   * Replaces `idleMs` for requests that may take minutes without any traffic. Those are the completion of a
+   * multipart upload, and a listing for which the server must scan many delete markers.
+   */
   readonly slowIdleMs: number;
   /** The backoff after the first failure, in milliseconds. Each further backoff is up to twice as long. */
   readonly firstPauseMs: number;
@@ -38,7 +41,11 @@ export interface S3Limits {
 }
 
 const DEFAULT_LIMITS: S3Limits = { idleMs: 30_000, slowIdleMs: 600_000, firstPauseMs: 250, hedgeMs: 1500 };
-/** A slow request is hedged (sent a second time). This is the extra wait before hedging, per byte of the body, and equals the transfer time at 500 KB/s. Without the wait, the duplicate would slow down a link that is still busy with the original. */
+/**
+ * A slow request is hedged (sent a second time). This is the extra wait before hedging, per byte of the body,
+ * and equals the transfer time at 500 KB/s. Without the wait, the duplicate would slow down a link that is
+ * still busy with the original.
+ */
 const HEDGE_MS_PER_BYTE = 0.002;
 /**
  * The maximum number of attempts per request. With exponential backoff, a request survives a server outage of
@@ -341,7 +348,11 @@ export class S3Bucket implements AsyncDisposable {
   }
 }
 
-/** Whether a request gets the longer idle timeout. A listing that is limited to one key keeps the short timeout. Such a listing scans few delete markers, and it is also used for the witness, whose requests must fail quickly. */
+/**
+ * Whether a request gets the longer idle timeout. A listing that is limited to one key keeps the short
+ * timeout. Such a listing scans few delete markers, and it is also used for the witness, whose requests must
+ * fail quickly.
+ */
 function mayBeSlow(command: unknown): boolean {
   if (command instanceof ListObjectsV2Command) return command.input.MaxKeys === undefined;
   return command instanceof CompleteMultipartUploadCommand;
@@ -351,7 +362,10 @@ function describeLocation({ bucket, prefix, endpoint }: S3Config): string {
   return `s3://${bucket}/${prefix} at ${endpoint === undefined ? "s3.amazonaws.com" : new URL(endpoint).hostname}`;
 }
 
-/** Returns a hint for an error message if requests go through a proxy, or if the endpoint URL has a path. Either may cause the error, and the bucket's location in the message shows neither. */
+/**
+ * Returns a hint for an error message if requests go through a proxy, or if the endpoint URL has a path.
+ * Either may cause the error, and the bucket's location in the message shows neither.
+ */
 function connectionHint({ endpoint, region, connections }: S3Config): string {
   const url = endpoint ?? `https://s3.${region}.amazonaws.com`;
   if (!URL.canParse(url)) return "";
@@ -498,7 +512,8 @@ export async function hasObjects(open: () => Promise<S3Bucket>): Promise<boolean
     // count.
     return IsTruncated || CommonPrefixes.length > 0 || Contents.some(({ Key = "" }) => !Key.endsWith("/"));
   } catch (error) {
-    // The caller probes the prefix both with and without percent-encoding. A user may have rights for only one of the two forms, so a 403 counts as "no objects".
+    // The caller probes the prefix both with and without percent-encoding. A user may have rights for only
+    // one of the two forms, so a 403 counts as "no objects".
     if (isForbidden(error)) return false;
     throw error;
   }

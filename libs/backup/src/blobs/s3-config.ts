@@ -143,7 +143,11 @@ async function readActiveProfile(displayUrl: string, warn: (text: string) => voi
   return profile ?? {};
 }
 
-/** Creates the source of the S3 access keys. It uses the SDK's credential providers, but in the order of the AWS command line: keys in environment variables come before `AWS_PROFILE`, and a web identity comes before the profile `default`. */
+/**
+ * Creates the source of the S3 access keys. It uses the SDK's credential providers, but in the order of the
+ * AWS command line: keys in environment variables come before `AWS_PROFILE`, and a web identity comes before
+ * the profile `default`.
+ */
 async function createKeySource(region: string, connections: ConnectionSettings): Promise<KeySource> {
   const { env } = process;
   // A Secret of Kubernetes that was made from a file often ends with a newline.
@@ -179,7 +183,9 @@ async function createKeySource(region: string, connections: ConnectionSettings):
     JSON.stringify(await loadSharedConfigFiles(providerOptions));
   return {
     credentials: defaultProvider(providerOptions),
-    // The provider for rotated keys reads only the profile files. The SDK's default provider chain is not used here, because it would fall back to the identity of the container or the machine while a file is missing.
+    // The provider for rotated keys reads only the profile files. The SDK's default provider chain is not
+    // used here, because it would fall back to the identity of the container or the machine while a file is
+    // missing.
     renewal: {
       readCredentialFiles,
       initialFileContent: await readCredentialFiles(),

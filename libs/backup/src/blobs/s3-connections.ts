@@ -60,6 +60,7 @@ export async function createTrustContext(
   } catch (error) {
     warn(`the CA bundle for S3 is ignored, because it can't be read: ${messageOf(error)}`);
   }
-  // A certificate chain may end at a trusted intermediate CA instead of a root. Quorate's other CA files allow that too.
+  // A certificate chain may end at a trusted intermediate CA instead of a root. Quorate's other CA files
+  // allow that too.
   return createSecureContext({ ca: [...trustedCertificates], allowPartialTrustChain: true });
 }

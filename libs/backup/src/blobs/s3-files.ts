@@ -1,4 +1,7 @@
-/** Lets a command-line tool open a bucket with the same S3 settings as a running service. So nobody has to look these settings up during a disaster. */
+/**
+ * Lets a command-line tool open a bucket with the same S3 settings as a running service. So nobody has to
+ * look these settings up during a disaster.
+ */
 import { access } from "node:fs/promises";
 import { devNull } from "node:os";
 import { resolve } from "node:path";
@@ -40,7 +43,11 @@ const PROXY_VARIABLES = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"];
 
 /** Extracts the non-secret S3 settings from environment variables. Returns `undefined` if there are none. */
 export function s3FilesFromEnv(env: EnvironmentVariables): S3Files | undefined {
-  const { AWS_SHARED_CREDENTIALS_FILE: credentialsPath, AWS_CONFIG_FILE: configPath, AWS_PROFILE: profile } = env;
+  const {
+    AWS_SHARED_CREDENTIALS_FILE: credentialsPath,
+    AWS_CONFIG_FILE: configPath,
+    AWS_PROFILE: profile,
+  } = env;
   const caBundlePath = env["AWS_CA_BUNDLE"];
   const endpoint = URL.parse(env["AWS_ENDPOINT_URL_S3"] || env["AWS_ENDPOINT_URL"] || "");
   const region = env["AWS_REGION"] || env["AWS_DEFAULT_REGION"];
@@ -60,7 +67,10 @@ export function s3FilesFromEnv(env: EnvironmentVariables): S3Files | undefined {
  * The service's endpoint and region always apply, because they identify the bucket. The operator's own
  * credentials, CA and proxies are not overridden, and missing files are ignored.
  */
-export async function useS3Files(serviceSettings: S3Files | undefined, env = process.env): Promise<Disposable> {
+export async function useS3Files(
+  serviceSettings: S3Files | undefined,
+  env = process.env,
+): Promise<Disposable> {
   const variablesToSet = Object.entries(
     serviceSettings === undefined ? {} : await toEnvironmentVariables(serviceSettings, env),
   ).filter(([, value]) => value);
@@ -75,13 +85,22 @@ export async function useS3Files(serviceSettings: S3Files | undefined, env = pro
   };
 }
 
-/** Returns the environment variables for a service's S3 settings. The variables don't point to the service's AWS config files, but hold values that are copied out of those files. The reason is that a config file can name a program to run. The service's user may have written the file, so root must not run that program. */
+/**
+ * Returns the environment variables for a service's S3 settings. The variables don't point to the service's
+ * AWS config files, but hold values that are copied out of those files. The reason is that a config file can
+ * name a program to run. The service's user may have written the file, so root must not run that program.
+ */
 async function toEnvironmentVariables(
   serviceSettings: S3Files,
   ownEnv: EnvironmentVariables,
 ): Promise<EnvironmentVariables> {
-  const { credentialsFile: filepath = devNull, configFile: configFilepath = devNull, variables: serviceEnv = {} } = serviceSettings;
-  const profile = (await readProfile({ filepath, configFilepath }, serviceSettings.profile ?? "default")) ?? {};
+  const {
+    credentialsFile: filepath = devNull,
+    configFile: configFilepath = devNull,
+    variables: serviceEnv = {},
+  } = serviceSettings;
+  const profile =
+    (await readProfile({ filepath, configFilepath }, serviceSettings.profile ?? "default")) ?? {};
   const caBundlePath = serviceSettings.caBundle ?? profile["ca_bundle"] ?? serviceEnv["NODE_EXTRA_CA_CERTS"];
   const readProxyVariable = (env: EnvironmentVariables, name: string): string | undefined =>
     env[name.toLowerCase()] ?? env[name];
@@ -97,7 +116,10 @@ async function toEnvironmentVariables(
   };
 }
 
-function findAccessKeys(serviceEnv: EnvironmentVariables, profile: Profile): EnvironmentVariables | undefined {
+function findAccessKeys(
+  serviceEnv: EnvironmentVariables,
+  profile: Profile,
+): EnvironmentVariables | undefined {
   const keyVariableNames = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
   return [(name: string) => serviceEnv[name], (name: string) => profile[name.toLowerCase()]]
     .map((valueOf) => Object.fromEntries(keyVariableNames.map((name) => [name, valueOf(name)])))

@@ -9,26 +9,39 @@ import type { KeyProvider, KeySource } from "./s3-config";
 type AccessKeys = Awaited<ReturnType<KeyProvider>>;
 
 const FILE_CHECK_INTERVAL_MS = 1000;
-/** The minimum interval between two calls of a credential provider. The interval doesn't apply if a credential file changes or a request needs keys. Calls are limited because a provider may contact STS or run a program. */
+/**
+ * The minimum interval between two calls of a credential provider. The interval doesn't apply if a credential
+ * file changes or a request needs keys. Calls are limited because a provider may contact STS or run a
+ * program.
+ */
 const PROVIDER_POLL_MS = 10_000;
 /**
  * Access keys count as overdue for renewal this long before they expire. The SDK normally renews them at
  * least five minutes before they expire.
  */
 const RENEWAL_OVERDUE_MARGIN_MS = 4 * 60_000;
-/** The fraction of their lifetime that short-lived access keys have left when their renewal counts as overdue. It applies to keys that live only for minutes. */
+/**
+ * The fraction of their lifetime that short-lived access keys have left when their renewal counts as overdue.
+ * It applies to keys that live only for minutes.
+ */
 const RENEWAL_OVERDUE_LIFETIME_FRACTION = 1 / 6;
 
 /** Chooses the access keys for each request to a bucket, and picks up rotated keys. */
 export class S3Keys {
   #newestProvider: KeyProvider;
-  /** The newest provider whose access keys the server has accepted. It is the fallback if the server rejects newer keys. */
+  /**
+   * The newest provider whose access keys the server has accepted. It is the fallback if the server rejects
+   * newer keys.
+   */
   #lastAcceptedProvider: KeyProvider;
   /** The content of the credential files from which the last provider was created. */
   #lastFileContent: string | undefined;
   #runningRenewal: Promise<void> | undefined;
   #filesCheckedAt = -Infinity;
-  /** When a new provider was last created because the server rejected the keys, although the credential files hadn't changed. */
+  /**
+   * When a new provider was last created because the server rejected the keys, although the credential files
+   * hadn't changed.
+   */
   #renewedAfterRefusalAt = -Infinity;
   /** When the last background call of the provider ended. `Infinity` while such a call is running. */
   #providerPolledAt = -Infinity;

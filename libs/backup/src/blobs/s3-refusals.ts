@@ -5,7 +5,10 @@ const CREDENTIAL_ERROR_CODES = [
   ...["InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken", "TokenRefreshRequired"],
   ...["InvalidSecurity", "RequestTimeTooSkewed", "AccountProblem", "AllAccessDisabled"],
 ];
-/** Matches the error codes of a key management service (KMS). Amazon's codes look like `KMS.DisabledException`, and MinIO's like `kms:KeyNotFound`. */
+/**
+ * Matches the error codes of a key management service (KMS). Amazon's codes look like
+ * `KMS.DisabledException`, and MinIO's like `kms:KeyNotFound`.
+ */
 const KMS_ERROR_CODE = /^kms/i;
 /**
  * Matches the error codes of a key management service (KMS) that is busy or down. Such errors say nothing

@@ -34,7 +34,11 @@ export function oldestNoncesByCluster(
   return nonces;
 }
 
-/** Returns the creation times of old backups that don't record how often their cluster was rolled back. Such backups all count as made before the first rollback. If the cluster was in fact rolled back, the order by revision doesn't show which of them is the newest. So the caller needs all their times. */
+/**
+ * Returns the creation times of old backups that don't record how often their cluster was rolled back. Such
+ * backups all count as made before the first rollback. If the cluster was in fact rolled back, the order by
+ * revision doesn't show which of them is the newest. So the caller needs all their times.
+ */
 export function timesWithoutBranch(backups: readonly Backup[]): number[] {
   return backups
     .filter(({ branch, label }) => (branch ?? label) === undefined)

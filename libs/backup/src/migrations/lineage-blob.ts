@@ -1,4 +1,9 @@
-/** A backup records which cluster history it belongs to. Backups of formats 2 and 3 have no manifest fields for that, and store it as a separate authenticated text. Format 2 has the text in the blob `lineage`, and format 3 in the manifest's field `lineageText`. A corrupt text is ignored, and the backup is usable without it. */
+/**
+ * A backup records which cluster history it belongs to. Backups of formats 2 and 3 have no manifest fields
+ * for that, and store it as a separate authenticated text. Format 2 has the text in the blob `lineage`, and
+ * format 3 in the manifest's field `lineageText`. A corrupt text is ignored, and the backup is usable without
+ * it.
+ */
 import * as z from "zod";
 import type { BackupKey } from "../backup-key";
 import { HISTORY_FIELDS, type BackupLineage } from "../lineage";
@@ -29,7 +34,15 @@ export function decodeLineageBlob(
  * or HMAC is not checked here.
  */
 export function parseHistoryFields(text: string, id: string): object {
-  const { format, backup: backupIdInText, branch, endDigest, keyCount, isLeaderless, ...lineage } = parseFirstLine(text);
+  const {
+    format,
+    backup: backupIdInText,
+    branch,
+    endDigest,
+    keyCount,
+    isLeaderless,
+    ...lineage
+  } = parseFirstLine(text);
   const fields = { lineage, branch, endDigest, keyCount, isLeaderless };
   return format === 1 && backupIdInText === id && historyFieldsSchema.safeParse(fields).success ? fields : {};
 }

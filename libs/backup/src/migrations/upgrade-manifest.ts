@@ -1,4 +1,9 @@
-/** Upgrades the manifests of formats 1 to 3. Format 2 describes a backup that names its parent, and format 3 describes a part of a continuous backup. Formats 1 and 2 have the same fields and data. They differ only in the number, which keeps older builds from reading format 2. Those builds treat two backups of the same revision as equal. */
+/**
+ * Upgrades the manifests of formats 1 to 3. Format 2 describes a backup that names its parent, and format 3
+ * describes a part of a continuous backup. Formats 1 and 2 have the same fields and data. They differ only in
+ * the number, which keeps older builds from reading format 2. Those builds treat two backups of the same
+ * revision as equal.
+ */
 import * as z from "zod";
 import { packTimestamps } from "../packed-timestamps";
 import { parseHistoryFields } from "./lineage-blob";

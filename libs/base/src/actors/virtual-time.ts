@@ -63,7 +63,11 @@ export class VirtualTime implements Clock, Scheduler {
    */
   advance(durationMs: number): void {
     const endTime = this.#now + durationMs;
-    for (let next = this.#taskHeap[0]; next !== undefined && next.dueAt <= endTime; next = this.#taskHeap[0]) {
+    for (
+      let next = this.#taskHeap[0];
+      next !== undefined && next.dueAt <= endTime;
+      next = this.#taskHeap[0]
+    ) {
       if (next.cancelled) this.#pop();
       else this.step();
     }

@@ -31,7 +31,12 @@ export interface ClusterAccount {
   readonly serverInboxTokens: readonly string[];
 }
 
-/** Returns the subjects that must be exported between the cluster's NATS account and an application account. Requests use NATS stream exports too, not service exports. With a stream export the broker keeps a request's reply subject, so a response may have several parts and take any time. The subjects of the two directions must not overlap, or the broker reports an import cycle. */
+/**
+ * Returns the subjects that must be exported between the cluster's NATS account and an application account.
+ * Requests use NATS stream exports too, not service exports. With a stream export the broker keeps a
+ * request's reply subject, so a response may have several parts and take any time. The subjects of the two
+ * directions must not overlap, or the broker reports an import cycle.
+ */
 export function accountStreams(
   clusterAccount: ClusterAccount,
   applicationAccount: ImportingAccount,

@@ -91,7 +91,8 @@ export function readApplicationLogins(
     if (CLIENT_SECRET_FILE.test(file) && !secretList?.has(file)) onUnlisted?.(join(directory, file));
   const admittedFiles = existingFiles.filter((file) => secretList?.get(file) === "admitted");
   const applicationNames = new Set(admittedFiles.flatMap((file) => CLIENT_SECRET_FILE.exec(file)?.[1] ?? []));
-  const areAllRemoved = secretList !== undefined && secretList.size > 0 && ![...secretList.values()].includes("admitted");
+  const areAllRemoved =
+    secretList !== undefined && secretList.size > 0 && ![...secretList.values()].includes("admitted");
   if (applicationNames.size === 0 && !areAllRemoved && options.mayBeEmpty !== true)
     throw new BrokerAccessError(
       `--nats-clients: ${directory} has no secret of an application. Write them with quorate broker-config --clients`,
@@ -129,7 +130,8 @@ export function readSecretList(directory: string): SecretList | undefined {
       `--nats-clients: ${join(directory, SECRET_LIST_FILE_NAME)} is incomplete. Copy it again, or run quorate broker-config again`,
     );
   if (text === undefined) return undefined;
-  // A malformed "removed" line is an error. If it were ignored, the application that it should remove could keep its access through an "admitted" line.
+  // A malformed "removed" line is an error. If it were ignored, the application that it should remove could
+  // keep its access through an "admitted" line.
   const malformedLine = linesWithoutComments(text).find(
     (line) => /removed/i.test(line) && !SECRET_LIST_LINE_PATTERN.test(line),
   );

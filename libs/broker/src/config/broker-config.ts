@@ -10,7 +10,9 @@ export interface BrokerPlan {
   readonly listenUrl: string;
   /** Address that applications learn from other brokers: `SCHEME://HOST:PORT`. Default: `listenUrl`. */
   readonly advertisedUrl?: string | undefined;
-  /** The address of the member's NATS proxy: the port at which applications connect, in front of this broker. */
+  /**
+   * The address of the member's NATS proxy: the port at which applications connect, in front of this broker.
+   */
   readonly entranceUrl?: string | undefined;
   /** The routes to other brokers. Default: the broker runs standalone. */
   readonly routes?: RoutesPlan;
@@ -44,7 +46,11 @@ export interface RoutesPlan {
   readonly tls?: BrokerTls | undefined;
   /** If true, the broker doesn't advertise the addresses of other brokers to applications. */
   readonly hidesBrokers?: boolean;
-  /** True turns off route pooling. From version 2.10 on, nats-server opens a pool of four connections to each other broker, and pings on all of them. Quorate has a single account, which uses only one. Versions before 2.10 refuse this setting. */
+  /**
+   * True turns off route pooling. From version 2.10 on, nats-server opens a pool of four connections to each
+   * other broker, and pings on all of them. Quorate has a single account, which uses only one. Versions
+   * before 2.10 refuse this setting.
+   */
   readonly withoutPool?: boolean;
   /**
    * If true, the broker sends its INFO to other brokers, but refuses their logins until
@@ -82,7 +88,8 @@ export function brokerConfig({
 }: BrokerPlan): string {
   const connectionsMax = Math.floor(filesMax * CLIENT_FILES_FRACTION);
   return [
-    // The name is URL-encoded, because nats-server refuses spaces in it. The suffix tells clients that this broker keeps them from reading each other's messages. They may then send passwords through it.
+    // The name is URL-encoded, because nats-server refuses spaces in it. The suffix tells clients that this
+    // broker keeps them from reading each other's messages. They may then send passwords through it.
     `server_name: ${quoted(encodeURIComponent(name) + PRIVATE_BROKER_SUFFIX)}`,
     `listen: ${quoted(hostAndPort(listenUrl))}`,
     // This comment line records the NATS proxy's address. CLI commands that are given --data-dir read it.

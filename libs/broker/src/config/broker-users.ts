@@ -34,9 +34,16 @@ export interface BrokerUsers {
   readonly anonymousEventPrefixes?: readonly Uint8Array[] | undefined;
 }
 
-/** A subject prefix that the broker denies to all users. When the NATS proxy wants to refuse a client's command, it puts this prefix in front of the command's subject. The broker then rejects the command with its usual error. */
+/**
+ * A subject prefix that the broker denies to all users. When the NATS proxy wants to refuse a client's
+ * command, it puts this prefix in front of the command's subject. The broker then rejects the command with
+ * its usual error.
+ */
 export const REFUSED_PREFIX = "not-your-inbox";
-/** The first subject tokens of the public API's requests, after the cluster name. Only the cluster's services may subscribe to these subjects. */
+/**
+ * The first subject tokens of the public API's requests, after the cluster name. Only the cluster's services
+ * may subscribe to these subjects.
+ */
 const REQUEST_SUBJECT_GROUPS = [
   "kv",
   "lease",
@@ -75,7 +82,8 @@ export function formatBrokerUsers({
   } as const;
   const anonymousUserLines = formatUser(
     "connections without credentials: client",
-    // The configuration must give the anonymous user a password. That holds even if `no_auth_user` is set, with which no client has to send the password.
+    // The configuration must give the anonymous user a password. That holds even if `no_auth_user` is set,
+    // with which no client has to send the password.
     [`user: ${quoted(ANONYMOUS_USER)}`, `password: ${quoted(anonymousPassword ?? ANONYMOUS_USER)}`],
     {
       publish,
@@ -178,7 +186,8 @@ export function permissionLists({ publish, subscribe }: BrokerPermissions): Perm
   const allowed = subscribe.map(({ subject, queue }) =>
     typeof queue === "string" ? subject : `${subject} ${queue.group}`,
   );
-  // The deny entry `SUBJECT >` forbids subscribing to the subject in any queue group. Otherwise a subscriber could join a queue group, and take away some of a member's Raft messages.
+  // The deny entry `SUBJECT >` forbids subscribing to the subject in any queue group. Otherwise a subscriber
+  // could join a queue group, and take away some of a member's Raft messages.
   const denied = subscribe.flatMap(({ subject, queue }) => (queue === "none" ? [`${subject} >`] : []));
   return { pub: { allow: publish }, sub: { allow: allowed, deny: denied } };
 }

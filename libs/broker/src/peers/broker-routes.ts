@@ -11,7 +11,9 @@ export interface BrokerRoutes {
   listening?(): void;
   /** Makes the running broker connect to each of these peer URLs that it doesn't know yet. */
   connect(peerUrls: readonly string[]): void;
-  /** Makes the running broker dial these peer URLs again, even if it has given up on them. See `RouteList`. */
+  /**
+   * Makes the running broker dial these peer URLs again, even if it has given up on them. See `RouteList`.
+   */
   redial(peerUrls: readonly string[]): void;
   close(): void;
 }

@@ -57,7 +57,8 @@ export function directRoutes(
     },
     connect: (peerUrls) => {
       const peers = routes.peerUrls;
-      // Some peer URLs need a relay, in which this process forwards the broker's connections. These routes have no relay, so such a URL is skipped. It takes effect at the member's next start.
+      // Some peer URLs need a relay, in which this process forwards the broker's connections. These routes
+      // have no relay, so such a URL is skipped. It takes effect at the member's next start.
       const newPeerUrls = peerUrls
         .filter((url) => !peers.includes(url) && !advertisedPeerUrls.includes(url))
         .filter((url) => reasonForRelay(options, [...peers, url]) === undefined);
@@ -71,7 +72,8 @@ export function directRoutes(
 }
 
 /**
- * Returns why the certificate files rule out direct connections between the brokers, so that this process must relay the connections. Returns `undefined` if nats-server can handle the connections itself.
+ * Returns why the certificate files rule out direct connections between the brokers, so that this process
+ * must relay the connections. Returns `undefined` if nats-server can handle the connections itself.
  *
  * @throws {TlsFilesError} A file can't be used.
  */

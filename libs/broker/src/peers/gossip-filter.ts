@@ -10,7 +10,12 @@ const LINE_BYTES_MAX = 1024 * 1024;
 const LINE_WITH_PAYLOAD = /^[RHL]MSG .* (\d+)\r?\n$/s;
 const INFO_LINE = /^INFO (\{.*\})\s*$/s;
 
-/** Forwards what another broker sends, but drops its gossip about third brokers (INFO lines with another `server_id`). The filter is used when this process relays all connections between brokers. After such gossip, this member's broker would keep dialing the third broker directly, which can't succeed. So the third broker's address is handed to the relay instead. */
+/**
+ * Forwards what another broker sends, but drops its gossip about third brokers (INFO lines with another
+ * `server_id`). The filter is used when this process relays all connections between brokers. After such
+ * gossip, this member's broker would keep dialing the third broker directly, which can't succeed. So the
+ * third broker's address is handed to the relay instead.
+ */
 export class GossipFilter extends Transform {
   /** The `server_id` of the broker at the other end, from its first INFO line. */
   #remoteServerId: unknown;

@@ -93,7 +93,9 @@ export function peerUrlsWithoutCertificates(
 }
 
 /**
- * Returns why the member process must relay the connections between brokers, or `undefined` if nats-server can handle them directly. Direct connections are faster, but nats-server has limits. It supports only one listen address and one certificate. It also accepts every certificate of its CA, from any address.
+ * Returns why the member process must relay the connections between brokers, or `undefined` if nats-server
+ * can handle them directly. Direct connections are faster, but nats-server has limits. It supports only one
+ * listen address and one certificate. It also accepts every certificate of its CA, from any address.
  *
  * @param otherPeerUrls The peer URLs of the other members.
  */

@@ -42,7 +42,10 @@ export class PeerRelay {
     const { loopback, logger, revoked } = this.dependencies;
     const onConnectionOpened = (socket: Socket): void => {
       const brokerSocket = loopback.connect(brokerPort);
-      // If the local broker doesn't listen yet, send the dialing member a few bytes before the connection closes. That member takes a connection that closes without any data for a refusal of its certificate. A member that is exiting can't send these bytes, so the dialing member tries twice before it concludes that it was refused.
+      // If the local broker doesn't listen yet, send the dialing member a few bytes before the connection
+      // closes. That member takes a connection that closes without any data for a refusal of its certificate.
+      // A member that is exiting can't send these bytes, so the dialing member tries twice before it
+      // concludes that it was refused.
       brokerSocket.once("error", () => brokerSocket.bytesRead === 0 && socket.write("INFO "));
       this.#pipeBothWays(brokerSocket, socket.setNoDelay());
     };

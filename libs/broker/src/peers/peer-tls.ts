@@ -75,7 +75,12 @@ export function peerWeaknesses(
   const urlRequiringCertificate = options.listenPeerUrls.find(
     (candidate) => !peerUrlsWithoutCertificates(options).includes(candidate),
   );
-  if (urlRequiringCertificate === undefined || !peerCasTrustClients(options) || refusesClientCertificates(options)) return [];
+  if (
+    urlRequiringCertificate === undefined ||
+    !peerCasTrustClients(options) ||
+    refusesClientCertificates(options)
+  )
+    return [];
   return [
     {
       flag: "--peer-trusted-ca-file",

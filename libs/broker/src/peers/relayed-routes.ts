@@ -51,7 +51,8 @@ export async function relayedRoutes(
   let broker: RunningBroker | undefined;
   const connect = (peerUrl: string): void => {
     const address = withoutScheme(peerUrl);
-    if (broker === undefined || knownPeerAddresses.has(address) || knownPeerAddresses.size > PEERS_MAX) return;
+    if (broker === undefined || knownPeerAddresses.has(address) || knownPeerAddresses.size > PEERS_MAX)
+      return;
     knownPeerAddresses.add(address);
     void openTunnel(peerUrl).then((url) => {
       routes.add(peerUrl, url);
@@ -76,7 +77,8 @@ export async function relayedRoutes(
   return {
     plan: {
       peerUrl: `https://127.0.0.1:${brokerPort}`,
-      // Other brokers learn this URL through gossip. Those that connect directly, without a relay, then dial it.
+      // Other brokers learn this URL through gossip. Those that connect directly, without a relay, then dial
+      // it.
       advertisedPeerUrl: advertisedPeerUrls.find((url) => socketPathOf(url) === undefined) ?? UNREACHABLE_URL,
       peers: routes.urls,
       tls: { cert: certPath, key: keyPath, trustedCa: certPath },

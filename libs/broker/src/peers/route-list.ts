@@ -3,7 +3,10 @@ import type { RunningBroker } from "./broker-routes";
 /**
  * The route addresses that a broker dials, keyed by the peer URL that each address leads to.
  *
- * If a broker dials an address and reaches itself, it never dials that address again. That happens if two members have swapped their IP addresses, and their DNS names are stale for a moment. A reload doesn't help, because the broker dials only the URLs that are new in its list. So when a route must be dialed again, this class appends a counter to its URL, as a path. The path only makes the URL look new.
+ * If a broker dials an address and reaches itself, it never dials that address again. That happens if two
+ * members have swapped their IP addresses, and their DNS names are stale for a moment. A reload doesn't help,
+ * because the broker dials only the URLs that are new in its list. So when a route must be dialed again, this
+ * class appends a counter to its URL, as a path. The path only makes the URL look new.
  */
 export class RouteList {
   readonly #routes = new Map<string, { readonly url: string; redials: number }>();

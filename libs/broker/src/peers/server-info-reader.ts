@@ -92,7 +92,10 @@ export class ServerInfoReader {
     socket.once("data", () => socket.write(`CONNECT ${JSON.stringify({ name: cluster, cluster })}\r\n`));
   }
 
-  /** True if `url` responds to HTTP. An HTTP port and a hung broker both send no INFO line, and this check tells them apart. */
+  /**
+   * True if `url` responds to HTTP. An HTTP port and a hung broker both send no INFO line, and this check
+   * tells them apart.
+   */
   speaksHttp(url: string, timeoutMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       const request = "GET /version HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
@@ -111,7 +114,11 @@ export class ServerInfoReader {
   }
 }
 
-/** Returns the error for a connection that the other side closed. A close right after the TLS handshake may mean that the other member has refused this member's certificate. That member can't say so with a TLS alert, because Node can't send one after the handshake. */
+/**
+ * Returns the error for a connection that the other side closed. A close right after the TLS handshake may
+ * mean that the other member has refused this member's certificate. That member can't say so with a TLS
+ * alert, because Node can't send one after the handshake.
+ */
 function closedError(isAfterHandshake: boolean): Error {
   return isAfterHandshake
     ? Object.assign(new Error("it closed the connection after the TLS handshake"), { code: "turned-away" })

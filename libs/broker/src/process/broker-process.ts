@@ -14,7 +14,10 @@ export interface BrokerProcessDependencies {
   readonly url: string;
   /** Called when the broker is crash-looping, and is no longer restarted. */
   readonly failed: (error: Error) => void;
-  /** The memory budget that the broker shares with this process. The broker's process id is stored in `brokerPid` once the broker listens. */
+  /**
+   * The memory budget that the broker shares with this process. The broker's process id is stored in
+   * `brokerPid` once the broker listens.
+   */
   readonly memory?: { readonly budget: BrokerBudget; brokerPid: number | undefined } | undefined;
 }
 
@@ -31,7 +34,10 @@ const CLIENT_LOG_PATTERN = /^\S+ - cid:\d+ - /;
 const LISTENING_LOG_PATTERN = /^Listening for (client|route) connections on /;
 const SERVER_ID_LOG_PATTERN = /^\s*ID:\s+(\S+)$/;
 const RELOAD_ENDED_LOG_PATTERN = /^(?:Reloaded|Failed to reload) server configuration/;
-/** Matches the broker's warning about the plaintext password of the anonymous user. That password protects nothing, so the warning is logged only at debug level. */
+/**
+ * Matches the broker's warning about the plaintext password of the anonymous user. That password protects
+ * nothing, so the warning is logged only at debug level.
+ */
 const PLAINTEXT_PASSWORD_WARNING = /^Plaintext passwords detected/;
 /** How long the broker may take to listen. It usually needs a few milliseconds. */
 const LISTEN_TIMEOUT_MS = 30_000;
@@ -83,11 +89,16 @@ export class BrokerProcess {
   readonly #listeningPortKinds = new Set<string>();
   readonly #process: SupervisedProcess;
   readonly #routeProblems = new RouteProblems();
-  /** The last error message in the broker's log. It explains the failure if the broker exits during its start. */
+  /**
+   * The last error message in the broker's log. It explains the failure if the broker exits during its start.
+   */
   #lastError = "";
   #onReloadEnded: (() => void) | undefined;
   #watchdog: BrokerWatchdog | undefined;
-  /** The pid of nats-server itself, read from its log. The direct child of this process has another pid, because it is only a wrapper that runs nats-server. */
+  /**
+   * The pid of nats-server itself, read from its log. The direct child of this process has another pid,
+   * because it is only a wrapper that runs nats-server.
+   */
   #pid: number | undefined;
 
   /** @param command Path of nats-server, and its arguments. */
@@ -215,7 +226,8 @@ export class BrokerProcess {
     const problem = this.#routeProblems.classify(message, performance.now());
     if (problem !== undefined) return logger[problem.level](problem.text);
     const isInformational = level === "INF" || level === "DBG" || PLAINTEXT_PASSWORD_WARNING.test(message);
-    // Any client can make the broker log warnings about its connection. All of them are logged with one fixed message, so that the logger treats them as repeats.
+    // Any client can make the broker log warnings about its connection. All of them are logged with one fixed
+    // message, so that the logger treats them as repeats.
     if (!isInformational && CLIENT_LOG_PATTERN.test(message))
       return logger.warn("the broker complains about a client", { text: message });
     if (level !== "INF" && level !== "DBG" && level !== "WRN") this.#lastError = message;

@@ -27,9 +27,15 @@ export interface BrokerWatchdogDependencies {
 }
 
 const CHECK_INTERVAL_MS = 1000;
-/** The watchdog runs one round of checks each second. A broker that answers pings is probed only once in this many rounds. Probes are kept rare because the broker notifies all other brokers of each new connection. */
+/**
+ * The watchdog runs one round of checks each second. A broker that answers pings is probed only once in this
+ * many rounds. Probes are kept rare because the broker notifies all other brokers of each new connection.
+ */
 const ROUNDS_PER_PROBE_WHILE_HEALTHY = 10;
-/** An unresponsive broker counts as hung after this many watchdog rounds. Rounds in which the broker was running or waiting for a CPU don't count. */
+/**
+ * An unresponsive broker counts as hung after this many watchdog rounds. Rounds in which the broker was
+ * running or waiting for a CPU don't count.
+ */
 const HUNG_ROUNDS = 5;
 /** An unresponsive broker that is starved of CPU time is replaced only after this many watchdog rounds. */
 const STARVED_ROUNDS = 60;
@@ -54,9 +60,15 @@ export class BrokerWatchdog implements Disposable {
   #cancelProbe: (() => void) | undefined;
   /** The result of the last probe, or `undefined` while it is pending. */
   #probeResult: BrokerProbeResult | undefined = "unknown";
-  /** Set while the broker is unresponsive. `rounds` counts the watchdog rounds of the outage, and `idleRounds` those in which the broker wasn't runnable. `usedMs` is the broker's total CPU time when the outage began. */
+  /**
+   * Set while the broker is unresponsive. `rounds` counts the watchdog rounds of the outage, and `idleRounds`
+   * those in which the broker wasn't runnable. `usedMs` is the broker's total CPU time when the outage began.
+   */
   #currentOutage: { rounds: number; idleRounds: number; usedMs?: number } | undefined;
-  /** The number of watchdog rounds since a hung broker was first killed. `undefined` if none was killed, or if a new broker has responded since. */
+  /**
+   * The number of watchdog rounds since a hung broker was first killed. `undefined` if none was killed, or if
+   * a new broker has responded since.
+   */
   #roundsSinceFirstKill: number | undefined;
   #roundCount = 0;
 

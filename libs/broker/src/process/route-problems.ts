@@ -1,11 +1,18 @@
-/** Matches what a broker logs when the other side of a route speaks HTTP. That includes "authentication error": a broker that accepts routes demands no login for them, so this error also points to HTTP. */
+/**
+ * Matches what a broker logs when the other side of a route speaks HTTP. That includes "authentication
+ * error": a broker that accepts routes demands no login for them, so this error also points to HTTP.
+ */
 const PEER_SPEAKS_HTTP_PATTERN =
   / - rid:\d+ - (?:authentication error|Router parser ERROR.*(?:TTP\/1|ET \/))/;
 /** Matches what a broker logs when the remote broker is configured to refuse all routes. */
 const ROUTE_REFUSED_PATTERN = / - rid:\d+ - Route Error '?Authorization Violation/;
 const CLUSTER_NAME_MISMATCH_PATTERN = /cluster name "(.*)" does not match "(.*)"/;
 const CLIENT_LOG_PATTERN = / - [cw]id:\d+ - /;
-/** Matches the log line for a route connection that was meant to be refused. A member of another cluster opens such a connection only to pass a message. It puts the message into the cluster name of its CONNECT line, after `claim~`. */
+/**
+ * Matches the log line for a route connection that was meant to be refused. A member of another cluster opens
+ * such a connection only to pass a message. It puts the message into the cluster name of its CONNECT line,
+ * after `claim~`.
+ */
 const CLAIM_ANNOUNCEMENT = /cluster name .*"claim~/;
 /** Matches the redundant line that a broker logs after it has reported two different cluster names. */
 const CLUSTER_CONFLICT_PATTERN = /cluster name from remote server conflicts|Cluster Name Conflict/;
@@ -35,7 +42,10 @@ export class RouteProblems {
   readonly #loggedAtByProblem = new Map<string, number>();
   readonly #refusedAtByCluster = new Map<string, number>();
 
-  /** Returns the cluster names of the routes that were recently refused because the two brokers had different cluster names. The names of both sides are included. */
+  /**
+   * Returns the cluster names of the routes that were recently refused because the two brokers had different
+   * cluster names. The names of both sides are included.
+   */
   refusedClusters(now: number): string[] {
     return [...this.#refusedAtByCluster]
       .filter(([, refusedAt]) => now - refusedAt < RECENT_REFUSAL_MS)
@@ -84,5 +94,7 @@ function describeProblem(line: string, isLocked: boolean): RouteProblem | undefi
       level: "warn",
       text: `a peer is kept out, because the clusters differ: ${clusterNames}. The id after a ~ is that of a recovered, restored or forced cluster`,
     };
-  return FAILED_ROUTE_PATTERN.test(line) ? { level: "warn", text: line.replaceAll(ATTEMPT_DETAILS_PATTERN, "") } : undefined;
+  return FAILED_ROUTE_PATTERN.test(line)
+    ? { level: "warn", text: line.replaceAll(ATTEMPT_DETAILS_PATTERN, "") }
+    : undefined;
 }

@@ -47,7 +47,10 @@ export interface ApplicationConnectionOptions extends InboxGuardOptions {
    * protect the client's inbox.
    */
   readonly hasSecret: boolean;
-  /** The prefix of this client's own inboxes. A request may bypass the broker (go straight to the gateway in this process) only if its reply subject has this prefix. `undefined` turns the bypass off. */
+  /**
+   * The prefix of this client's own inboxes. A request may bypass the broker (go straight to the gateway in
+   * this process) only if its reply subject has this prefix. `undefined` turns the bypass off.
+   */
   readonly inboxPrefix: string | undefined;
   /** The client's host and port. */
   readonly address: string;
@@ -128,7 +131,10 @@ const RESPOND_THROUGH_BROKER: ResponseWriter = () => false;
 
 /** Connects one client to the broker and to the gateway of this process. */
 export class ApplicationConnection {
-  /** True once the client has made a call that needs a quorum. When the member loses its quorum, only such clients are disconnected, so that they move to another member (see `LameDuck`). */
+  /**
+   * True once the client has made a call that needs a quorum. When the member loses its quorum, only such
+   * clients are disconnected, so that they move to another member (see `LameDuck`).
+   */
   usesQuorum = false;
   readonly #pipeToBroker: NatsPipe;
   readonly #pipeToClient: NatsPipe;
@@ -138,7 +144,10 @@ export class ApplicationConnection {
   readonly #upload: Upload;
   /** Decides when this connection answers the broker's pings on behalf of a slow client. */
   readonly #standInPongs: StandInPongs;
-  /** The subjects of the client's inbox subscriptions whose responses must go through the broker, instead of being written directly to the client. The client may have ended some of these subscriptions since. */
+  /**
+   * The subjects of the client's inbox subscriptions whose responses must go through the broker, instead of
+   * being written directly to the client. The client may have ended some of these subscriptions since.
+   */
   readonly #brokerServedInboxes = new Set<string>();
   #inboxPrefix: string | undefined;
   #incomingMessage: IncomingMessage | undefined;
@@ -165,7 +174,9 @@ export class ApplicationConnection {
     this.#lastBrokerKeepaliveAt = clock.now();
     this.#standInPongs = new StandInPongs(client, clock);
     this.#pipeToBroker = new NatsPipe(client, broker, {
-      // The line limit is higher for a client with credentials. An overlong line then reaches the broker, which enforces its own limit and tells the client why. The broker's limit doesn't count the line's first word, such as `PUB`.
+      // The line limit is higher for a client with credentials. An overlong line then reaches the broker,
+      // which enforces its own limit and tells the client why. The broker's limit doesn't count the line's
+      // first word, such as `PUB`.
       lineBytesMax: options.hasSecret ? 2 * LINE_BYTES_MAX : LINE_BYTES_MAX,
       line: (text) => this.#handleClientLine(text),
       payload: (bytes, isLastChunk) => this.#handleClientPayload(bytes, isLastChunk),
@@ -326,7 +337,9 @@ export class ApplicationConnection {
   #handleBrokerLine(text: string): number {
     if (text === PONG) this.#handleBrokerPong();
     else if (text.startsWith("INFO ")) this.dependencies.onInfo?.(text);
-    // Answer the broker's ping on behalf of the client in two cases: the client is slow but alive, or this proxy has paused its upload. In the second case the client's own pong is stuck behind the upload. The broker gets only complete messages, so a pong can be inserted at any time.
+    // Answer the broker's ping on behalf of the client in two cases: the client is slow but alive, or this
+    // proxy has paused its upload. In the second case the client's own pong is stuck behind the upload. The
+    // broker gets only complete messages, so a pong can be inserted at any time.
     if (text === PING && (this.#standInPongs.isClientAlive() || this.#upload.isWaiting))
       this.dependencies.broker.write(PONG);
     // Nothing is sent to the broker after the ping of `#awaitBroker`. So when no ping is unanswered, the

@@ -37,7 +37,10 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
   readonly #endpoints = new Map<string, LinkEndpoint>();
   /** The clients that wait for a response, by their reply subjects. */
   readonly #respondersByReplySubject = new Map<string, ResponseWriter>();
-  /** The subjects that every application may call. Requests to other subjects must go through the broker, which checks the caller's permissions. */
+  /**
+   * The subjects that every application may call. Requests to other subjects must go through the broker,
+   * which checks the caller's permissions.
+   */
   readonly #openSubjects: ReadonlySet<string>;
   /** The handler for messages that are addressed to the gateway's own inbox. */
   #inboxReceiver: LinkReceiver | undefined;
@@ -111,7 +114,8 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     const respond = this.#respondersByReplySubject.get(subject);
     if (respond !== undefined) this.#respondersByReplySubject.delete(subject);
     return (
-      respond?.(payload, reply, headers) === true || this.link.send(subject, payload, reply, headers, isPayloadImmutable)
+      respond?.(payload, reply, headers) === true ||
+      this.link.send(subject, payload, reply, headers, isPayloadImmutable)
     );
   }
 
@@ -121,7 +125,8 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
    */
   #findReceiver(subject: string, requestNeedsQuorum: () => boolean): LinkReceiver | undefined {
     if (!this.connected) return undefined;
-    // A subject below `<inbox>.s.` addresses this particular gateway instance. Every application may send to such a subject, so no permission check is needed.
+    // A subject below `<inbox>.s.` addresses this particular gateway instance. Every application may send to
+    // such a subject, so no permission check is needed.
     if (subject.startsWith(`${this.inbox}.s.`))
       return groupSubjectOf(subject) === undefined ? undefined : this.#inboxReceiver;
     const endpoint = this.#endpoints.get(`${subject.slice(0, subject.lastIndexOf("."))}.*`);

@@ -5,7 +5,10 @@ import { REFUSED_PREFIX } from "../config/broker-users";
 export interface InboxGuardOptions {
   /** Lets the client subscribe to all of `_INBOX`, and so read the responses to other plain NATS clients. */
   readonly sharesInboxes: boolean;
-  /** If set, the broker has only one authenticated user, and this is its public key. A client with any other credentials is treated as anonymous. */
+  /**
+   * If set, the broker has only one authenticated user, and this is its public key. A client with any other
+   * credentials is treated as anonymous.
+   */
   readonly onlyKey?: string | undefined;
 }
 
@@ -93,7 +96,12 @@ function matchesForeignSubjects(subject: string, { sharesInboxes }: InboxGuardOp
 /** True if a response to `reply` would reach a service, or an application with a secret. */
 function isForeignReply(reply: string, { onlyKey }: InboxGuardOptions): boolean {
   const [firstToken, , thirdToken, inboxOwner] = reply.split(".", 4);
-  // A client builds its inbox name from its login. It does so even if the proxy has discarded that login and treats the client as anonymous. So with `onlyKey`, only that key's inbox counts as the inbox of an authenticated user.
-  const isInboxOfAuthenticatedUser = onlyKey === undefined ? inboxOwner !== ANONYMOUS_USER : inboxOwner === inboxTokenForKey(onlyKey);
-  return firstToken === "q" || (firstToken === "quorate" && (thirdToken !== "inbox" || isInboxOfAuthenticatedUser));
+  // A client builds its inbox name from its login. It does so even if the proxy has discarded that login and
+  // treats the client as anonymous. So with `onlyKey`, only that key's inbox counts as the inbox of an
+  // authenticated user.
+  const isInboxOfAuthenticatedUser =
+    onlyKey === undefined ? inboxOwner !== ANONYMOUS_USER : inboxOwner === inboxTokenForKey(onlyKey);
+  return (
+    firstToken === "q" || (firstToken === "quorate" && (thirdToken !== "inbox" || isInboxOfAuthenticatedUser))
+  );
 }

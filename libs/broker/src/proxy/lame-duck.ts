@@ -29,14 +29,22 @@ export interface ClientConnection {
 
 /** The time between the lame duck notice and the closing of the client's connection. */
 const LAME_DUCK_GRACE_MS = 400;
-/** A client that connects during a quorum outage may have nowhere else to go, so it isn't disconnected at once. It may stay for as long as the outage had already lasted when it connected. This constant is the upper limit of that time. */
+/**
+ * A client that connects during a quorum outage may have nowhere else to go, so it isn't disconnected at
+ * once. It may stay for as long as the outage had already lasted when it connected. This constant is the
+ * upper limit of that time.
+ */
 const STAY_DURING_OUTAGE_MS_MAX = 10_000;
 /**
  * How long the reconnect of a disconnected client is refused. Some NATS libraries first reconnect to the same
  * broker at once, and try the next one only if that fails.
  */
 const REFUSE_RECONNECT_MS = 1000;
-/** How long another broker's address is remembered after this member's broker stops advertising it. While this member is partitioned, no address expires. The time is limited because the address may soon belong to another pod. */
+/**
+ * How long another broker's address is remembered after this member's broker stops advertising it. While this
+ * member is partitioned, no address expires. The time is limited because the address may soon belong to
+ * another pod.
+ */
 const WITHDRAWN_URL_TTL_MS = 60_000;
 const QUORUM_SUBJECT_PATTERN = /^quorate\.[^.]+\.(?:kv|lease|lock|election|watch|event)\./;
 

@@ -11,9 +11,16 @@
  */
 import type { Clock } from "@quorate/base";
 
-/** A broker reload waits in two phases for a moment without logins. This is the length of the first phase, in which new logins may still begin. So a client that never finishes its login delays no other client during this phase. */
+/**
+ * A broker reload waits in two phases for a moment without logins. This is the length of the first phase, in
+ * which new logins may still begin. So a client that never finishes its login delays no other client during
+ * this phase.
+ */
 const WAIT_WITH_GATE_OPEN_MS = 2000;
-/** The length of the second phase of a reload's wait, in which new logins are blocked. The phase is short because NATS libraries give up on a connection after 2 s. */
+/**
+ * The length of the second phase of a reload's wait, in which new logins are blocked. The phase is short
+ * because NATS libraries give up on a connection after 2 s.
+ */
 const WAIT_WITH_GATE_CLOSED_MS = 1000;
 
 export interface Login {

@@ -30,7 +30,10 @@ export interface NatsProxyOptions extends InboxGuardOptions {
   readonly tls: TlsOptions | undefined;
   /** True if the broker accepts only clients with credentials. */
   readonly needsSecret?: boolean;
-  /** Finds the inbox prefix of an application that logs in with a secret. Such an application's requests may bypass the broker only if its prefix is known. Default: no prefix is known. */
+  /**
+   * Finds the inbox prefix of an application that logs in with a secret. Such an application's requests may
+   * bypass the broker only if its prefix is known. Default: no prefix is known.
+   */
   readonly inboxes?: ApplicationInboxes;
 }
 
@@ -126,7 +129,10 @@ export class NatsProxy {
     await listenOn(this.#server, this.options.url);
   }
 
-  /** Returns a provider of a direct link between this proxy and the gateway in the same process. Over that link, the requests of applications reach the gateway without passing the broker. */
+  /**
+   * Returns a provider of a direct link between this proxy and the gateway in the same process. Over that
+   * link, the requests of applications reach the gateway without passing the broker.
+   */
   gatewayDirectLink(cluster: ClusterName): DirectLinkProvider {
     return {
       wrap: (link) =>
@@ -169,7 +175,10 @@ export class NatsProxy {
           client,
           this.#sendServerInfo(client, { onLoginSent, onLoginAccepted: leaveLoginGate }),
         ),
-      // Called when a broker reload can't wait any longer for this login. A client that hasn't sent its login is disconnected: it retries after a closed connection, but would not retry after a refused login. A client that has sent its login stays connected. It may be logged in already, and only have omitted the PING that usually follows a login.
+      // Called when a broker reload can't wait any longer for this login. A client that hasn't sent its login
+      // is disconnected: it retries after a closed connection, but would not retry after a refused login. A
+      // client that has sent its login stays connected. It may be logged in already, and only have omitted
+      // the PING that usually follows a login.
       onTimeout: () => {
         if (!isLoginSent) client.destroy();
       },
@@ -254,7 +263,9 @@ export class NatsProxy {
         return connection.usesQuorum;
       },
       notify: (fields) => {
-        // The notice is an INFO line, and a client replaces all that it knows about its broker with each INFO. So the notice repeats the fields of the broker's last INFO. The nonce, client id and client IP are left out, because they belong to another client's connection.
+        // The notice is an INFO line, and a client replaces all that it knows about its broker with each
+        // INFO. So the notice repeats the fields of the broker's last INFO. The nonce, client id and client
+        // IP are left out, because they belong to another client's connection.
         const { nonce: _, client_id: _id, client_ip: _ip, ...info } = this.#lastServerInfo;
         return connection.sendLine(`INFO ${JSON.stringify({ ...info, ...fields })}\r\n`);
       },
@@ -296,7 +307,11 @@ type JsonFields = Readonly<Record<string, unknown>>;
  * Rewrites the JSON fields of an INFO or CONNECT line. Any other line is returned unchanged, and is left for
  * the broker to refuse.
  */
-function rewriteFields(line: string, verb: string, transformFields: (fields: JsonFields) => JsonFields): string {
+function rewriteFields(
+  line: string,
+  verb: string,
+  transformFields: (fields: JsonFields) => JsonFields,
+): string {
   const fields = parseFields(line, verb);
   return fields === undefined ? line : `${verb} ${JSON.stringify(transformFields(fields))}\r\n`;
 }

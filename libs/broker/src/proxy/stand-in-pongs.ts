@@ -3,7 +3,10 @@ import type { Clock, Instant } from "@quorate/base";
 
 /** How long a client may send nothing, and still count as alive. */
 const IDLE_TIMEOUT_MS = 60_000;
-/** The idle timeout for a client that has unread messages. It is longer than the normal timeout, because the client can't answer a ping before it has read the messages in front of that ping. */
+/**
+ * The idle timeout for a client that has unread messages. It is longer than the normal timeout, because the
+ * client can't answer a ping before it has read the messages in front of that ping.
+ */
 const BACKLOG_IDLE_TIMEOUT_MS = 10 * 60_000;
 
 /**

@@ -3,7 +3,12 @@ import type { IncompleteRequest, IncompleteRequests, LargeRequest, LargeRequests
 import { hostOf, flowOfSender } from "@quorate/protocol";
 import type { NatsPipe } from "./nats-pipe";
 
-/** Messages up to this size are read at once. A larger message must wait for a slot, because only a few are read at a time. The wait blocks the whole connection, including its pings. Our client library drops a connection whose pings go unanswered for a second. So this limit is above the size of the library's messages, which is at most 512 KiB. */
+/**
+ * Messages up to this size are read at once. A larger message must wait for a slot, because only a few are
+ * read at a time. The wait blocks the whole connection, including its pings. Our client library drops a
+ * connection whose pings go unanswered for a second. So this limit is above the size of the library's
+ * messages, which is at most 512 KiB.
+ */
 const UNTHROTTLED_BYTES_MAX = 1024 * 1024;
 
 export interface UploadLimits {
@@ -30,7 +35,10 @@ export interface UploadDependencies extends UploadLimits {
 export class Upload implements IncompleteRequest, LargeRequest {
   /** The client's host: its address without the port. */
   readonly host: string;
-  /** Tells the limiter of large requests that this message is still arriving. Always true, because an upload releases its slot as soon as the message is complete. */
+  /**
+   * Tells the limiter of large requests that this message is still arriving. Always true, because an upload
+   * releases its slot as soon as the message is complete.
+   */
   readonly isIncomplete = true;
   #chunks: Buffer[] = [];
   #bufferedBytes = 0;

@@ -52,7 +52,10 @@ const UNBOUNDED_RANGE_END = new Uint8Array([0]);
  */
 export class ClusterAuth {
   readonly #send: SendAuth;
-  /** Returns an error if others could read what is sent over this connection, so that passwords must not be sent. */
+  /**
+   * Returns an error if others could read what is sent over this connection, so that passwords must not be
+   * sent.
+   */
   readonly #findPrivacyError: PrivacyCheck;
   /** The client's namespace, which adds its prefix to keys and removes it again. */
   readonly #keySpace: KeySpace;

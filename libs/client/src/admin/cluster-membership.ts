@@ -28,17 +28,26 @@ export const NEW_MEMBER_FIELDS = {
    * in member lists: nothing connects to them.
    */
   peerUrls: required(URL_LIST_OPTION),
-  /** Adds the member as a learner, which has no vote until it is promoted. This keeps the quorum from growing before the member has caught up. */
+  /**
+   * Adds the member as a learner, which has no vote until it is promoted. This keeps the quorum from growing
+   * before the member has caught up.
+   */
   isLearner: BOOLEAN,
 };
 export type NewMember = OptionsOf<typeof NEW_MEMBER_FIELDS>;
 
 export const SITE_FIELDS = {
-  /** The name of the site that takes over. Separate several sites by commas. A failover needs the name only if the standbys of more than one site respond. */
+  /**
+   * The name of the site that takes over. Separate several sites by commas. A failover needs the name only if
+   * the standbys of more than one site respond.
+   */
   site: STRING,
   /** Changes nothing, and only reports what would be done. */
   dryRun: BOOLEAN,
-  /** For a failover: the member whose data the cluster is expected to continue with, as reported by a dry run. The failover is refused if it would use another member's data. */
+  /**
+   * For a failover: the member whose data the cluster is expected to continue with, as reported by a dry run.
+   * The failover is refused if it would use another member's data.
+   */
   source: STRING,
 };
 /** The site whose standbys become the voters. */

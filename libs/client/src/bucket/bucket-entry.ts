@@ -36,7 +36,10 @@ export class InvalidValueError extends QuorateError {
     /** The revision of the stored value, or 0 if the value was being written. */
     readonly revision: number,
     cause: unknown,
-    /** The words with which the error message names the invalid value. By default, the message names it by its key. */
+    /**
+     * The words with which the error message names the invalid value. By default, the message names it by its
+     * key.
+     */
     subject?: string,
   ) {
     const reason = cause instanceof Error ? cause.message : String(cause);
@@ -50,7 +53,8 @@ export class InvalidValueError extends QuorateError {
 }
 
 /**
- * Validates a value that was captured earlier, and returns the JSON to store for it. The result is a promise only if the schema is asynchronous.
+ * Validates a value that was captured earlier, and returns the JSON to store for it. The result is a promise
+ * only if the schema is asynchronous.
  *
  * @param replacedJson For an update: the stored JSON that the new value replaces.
  */
@@ -87,7 +91,8 @@ export class ValueCodec<S extends Schema> {
   ) {}
 
   /**
-   * Serializes the value now, so that later changes to it have no effect. Returns a function that validates the value against the schema, and produces the JSON to store.
+   * Serializes the value now, so that later changes to it have no effect. Returns a function that validates
+   * the value against the schema, and produces the JSON to store.
    *
    * @throws {InvalidValueError} The value is invalid. The returned function can throw this error too.
    */

@@ -35,7 +35,9 @@ export class BucketWatch<S extends Schema>
   constructor(
     private readonly watch: Watch,
     private readonly codec: ValueCodec<S>,
-    /** Called for each value that doesn't fit the schema. Without this callback, such a value ends the watch. */
+    /**
+     * Called for each value that doesn't fit the schema. Without this callback, such a value ends the watch.
+     */
     private readonly invalid: ((error: InvalidValueError) => void) | undefined,
   ) {
     this.started = watch.started;
@@ -78,7 +80,10 @@ export class BucketWatch<S extends Schema>
    * that caused the event. Resolves when the watch ends. If the handler throws, the watch ends.
    */
   forEach(handler: (event: BucketEvent<OutputOf<S>>) => unknown): Promise<void>;
-  forEach(handler: (event: BucketEvent<OutputOf<S>>) => unknown, unexpectedArgument?: unknown): Promise<void> {
+  forEach(
+    handler: (event: BucketEvent<OutputOf<S>>) => unknown,
+    unexpectedArgument?: unknown,
+  ): Promise<void> {
     return forEachInTrace(this, handler, unexpectedArgument);
   }
 

@@ -241,8 +241,8 @@ export class Bucket<S extends Schema> {
           const json = this.#codec.encoder(key, value)(peekText(tx, key));
           if (typeof json !== "string") return tx.put(key, await json, options);
           tx.put(key, json, options);
-          // A transaction fails if it ends while this call is pending. Staying pending for one microtask makes a forgotten `await` fail with
-          // every schema, not only with an asynchronous one.
+          // A transaction fails if it ends while this call is pending. Staying pending for one microtask
+          // makes a forgotten `await` fail with every schema, not only with an asynchronous one.
           await Promise.resolve();
         }),
       delete: (key, options?: unknown) => {
@@ -263,11 +263,16 @@ export class Bucket<S extends Schema> {
     write: (json: string, options: BucketPutOptions) => Promise<PutResult>,
   ): Promise<PutResult> {
     if (typeof json === "string") return write(json, options);
-    json.catch(() => undefined); // Avoids an unhandled rejection: if the key is invalid, nobody awaits `json`.
+    // Avoids an unhandled rejection: if the key is invalid, nobody awaits `json`.
+    json.catch(() => undefined);
     return this.#client.inOrder(key, options, async (orderedOptions) => write(await json, orderedOptions));
   }
 
-  /** Adds the namespace's prefix to the key of the `guard` option, on which the write is conditional. The caller gives that key relative to the namespace that contains the bucket, not relative to the bucket's prefix. */
+  /**
+   * Adds the namespace's prefix to the key of the `guard` option, on which the write is conditional. The
+   * caller gives that key relative to the namespace that contains the bucket, not relative to the bucket's
+   * prefix.
+   */
   #withAbsoluteGuard<Options extends GuardOptions>(options: Options): Options {
     const guard = absoluteGuard(options.guard, this.#parentNamespace.keys);
     return guard === undefined ? options : { ...options, guard };

@@ -34,7 +34,9 @@ export function exactJson(value: unknown): string {
   return JSON.stringify(value, function (this: Fields, name: string, valueAfterToJson: unknown): unknown {
     const isObjectField = parentsByObject.has(this) && !Array.isArray(this);
     const lossDescription =
-      valueAfterToJson === undefined && isObjectField ? undefined : describeLoss(this[name], valueAfterToJson);
+      valueAfterToJson === undefined && isObjectField
+        ? undefined
+        : describeLoss(this[name], valueAfterToJson);
     if (lossDescription !== undefined)
       throw new TypeError(`${pathOf(this, name) || "it"} is ${lossDescription}`);
     if (typeof valueAfterToJson === "object") parentsByObject.set(valueAfterToJson, [this, name]);
@@ -48,14 +50,22 @@ export function exactJson(value: unknown): string {
  * @param valueAfterToJson The result of the value's `toJSON`, if it has one.
  */
 function describeLoss(original: unknown, valueAfterToJson: unknown): string | undefined {
-  const describe = (valueDescription: string, advice: string): string => `${valueDescription}, which JSON can't hold: ${advice}`;
+  const describe = (valueDescription: string, advice: string): string =>
+    `${valueDescription}, which JSON can't hold: ${advice}`;
   if (typeof original === "object" && original !== null) {
-    if (types.isDate(original) && valueAfterToJson === null) return describe("an invalid Date", "give a valid one");
+    if (types.isDate(original) && valueAfterToJson === null)
+      return describe("an invalid Date", "give a valid one");
     if (ArrayBuffer.isView(original)) return describe("bytes", "give them as text, such as base64");
     if (typeof (original as Fields)["then"] === "function") return describe("a promise", "await it first");
   }
-  if (valueAfterToJson === null || typeof valueAfterToJson === "string" || typeof valueAfterToJson === "boolean") return undefined;
-  if (Number.isFinite(valueAfterToJson) || Array.isArray(valueAfterToJson) || isRecord(valueAfterToJson)) return undefined;
+  if (
+    valueAfterToJson === null ||
+    typeof valueAfterToJson === "string" ||
+    typeof valueAfterToJson === "boolean"
+  )
+    return undefined;
+  if (Number.isFinite(valueAfterToJson) || Array.isArray(valueAfterToJson) || isRecord(valueAfterToJson))
+    return undefined;
   if (typeof valueAfterToJson === "bigint") return describe("a bigint", "give it as text");
   return describe(
     describeValue(valueAfterToJson),
@@ -76,10 +86,13 @@ export function mayHaveLongIntegers(json: string): boolean {
 }
 
 /**
- * Like `JSON.parse`, but an integer that is too long for a JavaScript number is not rounded. `convertLongInteger` gets
- * its digits, and returns the value to use.
+ * Like `JSON.parse`, but an integer that is too long for a JavaScript number is not rounded.
+ * `convertLongInteger` gets its digits, and returns the value to use.
  */
-export function parseExactly(json: string, convertLongInteger: (digits: string, name: string) => unknown): unknown {
+export function parseExactly(
+  json: string,
+  convertLongInteger: (digits: string, name: string) => unknown,
+): unknown {
   return JSON.parse(json, (name: string, value: unknown, { source = "" }: { source?: string } = {}) =>
     /^-?\d{16,}$/.test(source) && String(value) !== source ? convertLongInteger(source, name) : value,
   );

@@ -10,7 +10,10 @@ type PrefixOwnerKind = "bucket" | "queue";
  */
 const REMEMBERED_PREFIX_OWNERS_MAX = 1000;
 
-/** For each connection, maps the full name of each bucket and queue to the key prefixes that it uses. A full name includes the namespace. Names and prefixes are binary strings, with one character per byte. */
+/**
+ * For each connection, maps the full name of each bucket and queue to the key prefixes that it uses. A full
+ * name includes the namespace. Names and prefixes are binary strings, with one character per byte.
+ */
 const PREFIX_OWNERS_BY_CONNECTION = new WeakMap<
   object,
   Record<PrefixOwnerKind, Map<string, readonly string[]>>

@@ -1,11 +1,17 @@
 /**
  * Decides which JSON is stored for a value that has a schema. Buckets and typed queues both use this module.
  *
- * A reader passes the stored JSON through the schema, and must get the same result as the writer got. The stored JSON should also hold nothing that the schema drops.
+ * A reader passes the stored JSON through the schema, and must get the same result as the writer got. The
+ * stored JSON should also hold nothing that the schema drops.
  *
- * Normally the schema's result is stored as it is. That fails if the schema transforms values: its result is then not a valid input, or would be transformed twice. In that case the caller's input is stored, with three changes. The schema's defaults are added. Fields that the schema ignores are removed. Fields that the schema requires and then drops, such as a password, are blanked.
+ * Normally the schema's result is stored as it is. That fails if the schema transforms values: its result is
+ * then not a valid input, or would be transformed twice. In that case the caller's input is stored, with
+ * three changes. The schema's defaults are added. Fields that the schema ignores are removed. Fields that the
+ * schema requires and then drops, such as a password, are blanked.
  *
- * A schema can't be inspected, so this module learns its behaviour by parsing trial values. The functions are generators that yield each JSON text to parse. With a synchronous schema they need no `await`, so a write keeps its order relative to other calls.
+ * A schema can't be inspected, so this module learns its behaviour by parsing trial values. The functions are
+ * generators that yield each JSON text to parse. With a synchronous schema they need no `await`, so a write
+ * keeps its order relative to other calls.
  */
 import { isDeepStrictEqual, types } from "node:util";
 import {
@@ -25,10 +31,16 @@ import { isRecord } from "../values/record";
  */
 type ParseSteps<T> = Generator<string, T, unknown>;
 
-/** All fields of a JSON value that share one path, such as `items[].note`. Each field is given as the object that holds it, and its name. */
+/**
+ * All fields of a JSON value that share one path, such as `items[].note`. Each field is given as the object
+ * that holds it, and its name.
+ */
 type FieldGroup = (readonly [holder: Fields, name: string])[];
 
-/** The maximum number of field paths that are tested one by one, to see whether the schema ignores the fields at that path. Fields beyond this limit are stored unchanged. */
+/**
+ * The maximum number of field paths that are tested one by one, to see whether the schema ignores the fields
+ * at that path. Fields beyond this limit are stored unchanged.
+ */
 const PROBED_PATHS_MAX = 256;
 /**
  * A sentinel for testing whether the schema ignores a field. If the field is ignored, setting it to this
@@ -57,7 +69,10 @@ export async function readJson<S extends Schema>(schema: S, json: string): Promi
   return (await runSteps(schema, decode(json))) as OutputOf<S>;
 }
 
-/** Runs a generator to its end. Each JSON text that it yields is parsed with the schema, and the result or the error is passed back to it. */
+/**
+ * Runs a generator to its end. Each JSON text that it yields is parsed with the schema, and the result or the
+ * error is passed back to it.
+ */
 function runSteps<T>(schema: Schema, steps: ParseSteps<T>, step = steps.next()): T | Promise<T> {
   while (step.done !== true) {
     let result: unknown;
@@ -92,12 +107,17 @@ function* decode(json: string): ParseSteps<unknown> {
 function* encode(json: string, replacedJson: string | undefined): ParseSteps<string> {
   const schemaResult = yield json;
   const givenValue: unknown = JSON.parse(json);
-  const storedForm = isSameResult(givenValue, schemaResult) ? givenValue : yield* chooseStoredForm(givenValue, schemaResult);
+  const storedForm = isSameResult(givenValue, schemaResult)
+    ? givenValue
+    : yield* chooseStoredForm(givenValue, schemaResult);
   if (replacedJson !== undefined) yield* keepIgnoredFields(replacedJson, storedForm, schemaResult);
   return JSON.stringify(storedForm);
 }
 
-/** Returns the value to store if the schema changes the caller's value. The schema must parse the returned value to `schemaResult` again. */
+/**
+ * Returns the value to store if the schema changes the caller's value. The schema must parse the returned
+ * value to `schemaResult` again.
+ */
 function* chooseStoredForm(givenValue: unknown, schemaResult: unknown): ParseSteps<unknown> {
   const resultAsJson = jsonCopy(schemaResult);
   if (resultAsJson !== undefined && (yield* parsesTo(resultAsJson, schemaResult))) return resultAsJson;
@@ -123,7 +143,9 @@ function* parsesTo(value: unknown, result: unknown): ParseSteps<boolean> {
 }
 
 /**
- * Returns the fields that `storedForm` has, but the schema's result lacks. `storedForm` is the value that is about to be stored. Returns an empty list if the result contains a class instance that may hide such fields.
+ * Returns the fields that `storedForm` has, but the schema's result lacks. `storedForm` is the value that is
+ * about to be stored. Returns an empty list if the result contains a class instance that may hide such
+ * fields.
  *
  * @param givenValue The value before defaults were added to it.
  */
@@ -144,7 +166,12 @@ function missingFields(storedForm: unknown, schemaResult: unknown, givenValue: u
       if (!isKeptBySchema && !Array.isArray(storedPart))
         fieldsByPath.getOrInsertComputed(fieldPath, () => []).push([storedPart, name]);
       if (
-        !collectMissingFields(storedPart[name], fieldOf(resultPart, name), fieldOf(givenPart, name), fieldPath)
+        !collectMissingFields(
+          storedPart[name],
+          fieldOf(resultPart, name),
+          fieldOf(givenPart, name),
+          fieldPath,
+        )
       )
         return false;
     }
@@ -159,7 +186,11 @@ function missingFields(storedForm: unknown, schemaResult: unknown, givenValue: u
  * Blanks the strings and numbers in `storedForm` that the schema requires but leaves out of its result, such
  * as passwords.
  */
-function* blankDroppedFields(storedForm: unknown, schemaResult: unknown, givenValue: unknown): ParseSteps<void> {
+function* blankDroppedFields(
+  storedForm: unknown,
+  schemaResult: unknown,
+  givenValue: unknown,
+): ParseSteps<void> {
   // Fields with equal values are blanked together, because a schema may compare a password with its
   // confirmation.
   const fieldsByValue = Map.groupBy(
@@ -190,7 +221,11 @@ function placeholdersFor(value: unknown): unknown[] {
 }
 
 /** Finds the fields of `storedForm` that have no effect on the schema's result. */
-function* ignoredFields(storedForm: unknown, schemaResult: unknown, givenValue: unknown): ParseSteps<FieldGroup[]> {
+function* ignoredFields(
+  storedForm: unknown,
+  schemaResult: unknown,
+  givenValue: unknown,
+): ParseSteps<FieldGroup[]> {
   const candidates = missingFields(storedForm, schemaResult, givenValue);
   if (candidates.length === 0) return [];
   function* areIgnored(groups: readonly FieldGroup[]): ParseSteps<boolean> {
@@ -211,15 +246,21 @@ function* ignoredFields(storedForm: unknown, schemaResult: unknown, givenValue: 
 }
 
 /**
- * For an update: copies the fields that the schema ignores from the old JSON into the new value `storedForm`, so
- * that they aren't lost.
+ * For an update: copies the fields that the schema ignores from the old JSON into the new value `storedForm`,
+ * so that they aren't lost.
  */
-function* keepIgnoredFields(replacedJson: string, storedForm: unknown, schemaResult: unknown): ParseSteps<void> {
+function* keepIgnoredFields(
+  replacedJson: string,
+  storedForm: unknown,
+  schemaResult: unknown,
+): ParseSteps<void> {
   let oldSchemaResult: unknown;
   try {
     oldSchemaResult = yield replacedJson;
   } catch {
-    return; // The old value doesn't fit this schema, so the caller can't have read and modified it: there are no fields to keep.
+    // The old value doesn't fit this schema, so the caller can't have read and modified it: there are no
+    // fields to keep.
+    return;
   }
   const oldValue = parseExactly(replacedJson, (digits) => rawJSON(digits));
   const ignoredFieldsByObject = Map.groupBy(
@@ -246,7 +287,9 @@ function* keepIgnoredFields(replacedJson: string, storedForm: unknown, schemaRes
         if (hasField(newPart, name)) copyIgnored(oldPart[name], newPart[name]);
         else if (ignoredNames(oldPart).includes(name)) setField(newPart, name, oldPart[name]);
     } else if (Array.isArray(oldPart) && Array.isArray(newPart) && findIgnoredField(oldPart) !== undefined) {
-      // Each new array element must be matched with the old element whose ignored fields it inherits. Elements have no ids, so they are matched by content. A changed element therefore has no match, and looks like a new element.
+      // Each new array element must be matched with the old element whose ignored fields it inherits.
+      // Elements have no ids, so they are matched by content. A changed element therefore has no match, and
+      // looks like a new element.
       const unmatchedOldElementsByJson = Map.groupBy(oldPart as unknown[], knownFieldsJson);
       let hasNewElement = false;
       for (const element of newPart as unknown[]) {
@@ -255,7 +298,8 @@ function* keepIgnoredFields(replacedJson: string, storedForm: unknown, schemaRes
         else copyIgnored(match, element);
       }
       const unmatchedOldElements = [...unmatchedOldElementsByJson.values()].flat();
-      if (hasNewElement && findIgnoredField(unmatchedOldElements) !== undefined) throw dataLossError(unmatchedOldElements);
+      if (hasNewElement && findIgnoredField(unmatchedOldElements) !== undefined)
+        throw dataLossError(unmatchedOldElements);
     }
   };
   copyIgnored(oldValue, storedForm);
@@ -307,7 +351,9 @@ function isFullyComparable(value: unknown, visited = new Set<unknown>()): boolea
   if (!isCollection && !isContainer(value)) return Object(value) !== value || types.isDate(value);
   if (visited.has(value)) return true;
   visited.add(value);
-  return (isCollection ? [...value] : Object.values(value)).every((child) => isFullyComparable(child, visited));
+  return (isCollection ? [...value] : Object.values(value)).every((child) =>
+    isFullyComparable(child, visited),
+  );
 }
 
 /**

@@ -8,12 +8,14 @@ import { cancelledError, QuorateError } from "../errors";
  */
 export class CombinedSignal implements Disposable {
   readonly #controller = new AbortController();
-  readonly #onSourceAborted = ({ target }: Event): void => this.#controller.abort((target as AbortSignal).reason);
+  readonly #onSourceAborted = ({ target }: Event): void =>
+    this.#controller.abort((target as AbortSignal).reason);
 
   constructor(private readonly signals: readonly AbortSignal[]) {
     const abortedSignal = signals.find((signal) => signal.aborted);
     if (abortedSignal !== undefined) this.#controller.abort(abortedSignal.reason);
-    else for (const signal of signals) signal.addEventListener("abort", this.#onSourceAborted, { once: true });
+    else
+      for (const signal of signals) signal.addEventListener("abort", this.#onSourceAborted, { once: true });
   }
 
   get signal(): AbortSignal {

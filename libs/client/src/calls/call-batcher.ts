@@ -27,12 +27,18 @@ const BATCH_CALLS_MAX = 1000;
 export interface QueuedCall {
   readonly call: PendingCall<unknown>;
   readonly request: BatchCall;
-  /** What the call waits for on the server, or "itself" for a slow call that is sent alone. A batch is answered only when its slowest call is done. So only calls that wait for the same thing share a batch. */
+  /**
+   * What the call waits for on the server, or "itself" for a slow call that is sent alone. A batch is
+   * answered only when its slowest call is done. So only calls that wait for the same thing share a batch.
+   */
   readonly waitsFor: WaitsFor;
   /** The message headers. They are equal for all calls with the same `waitsFor`. */
   readonly headers: Headers | undefined;
   readonly trace?: Pick<ClientSpan, "traceparent"> | undefined;
-  /** Links a write to the client's other pending writes of the same keys, to keep their order. Not set for reads. */
+  /**
+   * Links a write to the client's other pending writes of the same keys, to keep their order. Not set for
+   * reads.
+   */
   readonly orderedWrite?: OrderedWrite | undefined;
 }
 
@@ -89,7 +95,9 @@ export class CallBatcher {
         continue;
       }
       const callBytes =
-        queuedCall.request.bytes.length + FRAMING_BYTES_PER_CALL + (queuedCall.trace === undefined ? 0 : TRACE_CONTEXT_BYTES);
+        queuedCall.request.bytes.length +
+        FRAMING_BYTES_PER_CALL +
+        (queuedCall.trace === undefined ? 0 : TRACE_CONTEXT_BYTES);
       const isFull = batch.length >= BATCH_CALLS_MAX || batchBytes + callBytes > BATCH_BYTES_MAX;
       if (isFull && batch.length > 0) {
         this.#sendBatch(batch);

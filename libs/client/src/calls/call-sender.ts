@@ -61,7 +61,10 @@ export interface CallSenderDependencies {
 export interface Call<T> extends Pick<PendingCallOptions<T>, "writes" | "decode">, CallKind {
   /** True if the response doesn't start with a `ResponseHeader`. */
   readonly hasNoResponseHeader?: boolean;
-  /** True if the call may overtake the application's queued calls, because a lock depends on it. An urgent call to which no concurrency limiter applies is also exempt from `pendingCallsMax`. */
+  /**
+   * True if the call may overtake the application's queued calls, because a lock depends on it. An urgent
+   * call to which no concurrency limiter applies is also exempt from `pendingCallsMax`.
+   */
   readonly isUrgent?: boolean;
   /** Returns the keys that the call may write. The call is sent after all earlier writes of these keys. */
   readonly writtenKeys?: () => readonly WrittenKeys[];
@@ -85,7 +88,10 @@ export class CallSender {
   readonly #options: CallSenderOptions;
   readonly #dependencies: CallSenderDependencies;
   readonly #batcher: CallBatcher;
-  /** Numbers the messages of writes, so that a write with an unknown outcome can't take effect after a later write. */
+  /**
+   * Numbers the messages of writes, so that a write with an unknown outcome can't take effect after a later
+   * write.
+   */
   readonly #sequencer = new WriteSequencer();
   /** Keeps the writes of each key in the order of their calls. */
   readonly #writeOrder = new WriteOrder();
@@ -109,7 +115,10 @@ export class CallSender {
     this.#requireLeaderHeaders = { ...options.named, ...REQUIRE_LEADER_HEADER };
   }
 
-  /** Runs `write`, a function that makes several calls to write `keys`. Writes of these keys that are called later wait until it has finished. `write` must pass the options that it receives to each of its calls. */
+  /**
+   * Runs `write`, a function that makes several calls to write `keys`. Writes of these keys that are called
+   * later wait until it has finished. `write` must pass the options that it receives to each of its calls.
+   */
   async inOrder<T, Options extends object>(
     keys: WrittenKeys,
     options: Options & OrderOptions,
@@ -183,7 +192,10 @@ export class CallSender {
     return this.#operationsBySubject.get(subject)!;
   }
 
-  /** Starts a call, and records it in `span` if that span is recording. One span covers all attempts of a call. */
+  /**
+   * Starts a call, and records it in `span` if that span is recording. One span covers all attempts of a
+   * call.
+   */
   #startInSpan<T>(
     span: ClientSpan | undefined,
     call: Call<T>,
@@ -276,7 +288,8 @@ export class CallSender {
       writePrecondition.then(
         () => {
           writePrecondition = undefined;
-          // The call is sent even if the client has been closed during the wait, because the application made the call before it closed the client.
+          // The call is sent even if the client has been closed during the wait, because the application made
+          // the call before it closed the client.
           if (!call.isDone) transmitAfterEarlierWrites(call);
         },
         (error: unknown) => {
@@ -297,7 +310,9 @@ export class CallSender {
   /**
    * Registers a write, so that it waits for the earlier writes of its keys.
    *
-   * An internal step is a write that the library makes for a lock, queue or transaction. Later writes don't wait for such a step. The step has conditions that protect it, and waiting would keep commits on a hot key from overlapping.
+   * An internal step is a write that the library makes for a lock, queue or transaction. Later writes don't
+   * wait for such a step. The step has conditions that protect it, and waiting would keep commits on a hot
+   * key from overlapping.
    */
   #enterWriteOrder({ writtenKeys }: Call<unknown>, isInternalStep: boolean): OrderedWrite | undefined {
     if (writtenKeys === undefined || (isInternalStep && this.#writeOrder.isEmpty)) return undefined;

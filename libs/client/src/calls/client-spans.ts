@@ -37,12 +37,15 @@ const ERROR_CHARACTERS_MAX = 4000;
 const IS_IN_BACKGROUND = new AsyncLocalStorage<boolean>();
 
 /**
- * Makes the spans of one client, by OpenTelemetry's conventions for databases and messaging. Each `spanOptions`
- * method returns `undefined` if the application has neither a tracer nor a trace. No method throws, whatever
- * the application's tracer does.
+ * Makes the spans of one client, by OpenTelemetry's conventions for databases and messaging. Each
+ * `spanOptions` method returns `undefined` if the application has neither a tracer nor a trace. No method
+ * throws, whatever the application's tracer does.
  */
 export class ClientSpans {
-  /** Caches the span name and attributes of each operation. They are needed for every call outside a trace, because OpenTelemetry's sampler reads them to decide whether to record a span. */
+  /**
+   * Caches the span name and attributes of each operation. They are needed for every call outside a trace,
+   * because OpenTelemetry's sampler reads them to decide whether to record a span.
+   */
   readonly #spanStartsByOperation = new Map<string, SpanStart>();
 
   constructor(private readonly options: ClientSpansOptions) {}
@@ -55,7 +58,9 @@ export class ClientSpans {
     const { traceparent } = this.options;
     if (traceparent === undefined) return ignoreErrors(activeTraceparent);
     const callerTraceparent = ignoreErrors(traceparent);
-    return typeof callerTraceparent === "string" && TRACEPARENT.test(callerTraceparent) ? callerTraceparent : undefined;
+    return typeof callerTraceparent === "string" && TRACEPARENT.test(callerTraceparent)
+      ? callerTraceparent
+      : undefined;
   }
 
   /**
@@ -120,7 +125,11 @@ export class ClientSpans {
       span.set("quorate.key", formatKeyAttribute(requestOrKey));
   }
 
-  /** Records a job's id in the span. An id that the application chose is as sensitive as a key, so it is recorded only with the option `traceKeys`. Otherwise the span gets the part of `storedId` before the `~`, which the library generated. */
+  /**
+   * Records a job's id in the span. An id that the application chose is as sensitive as a key, so it is
+   * recorded only with the option `traceKeys`. Otherwise the span gets the part of `storedId` before the `~`,
+   * which the library generated.
+   */
   nameJob(span: ClientSpan | undefined, storedId: string, id: string): void {
     span?.set("messaging.message.id", this.options.traceKeys === true ? id : storedId.split("~", 1)[0]);
   }

@@ -11,7 +11,10 @@ export type WatchStream = Pick<
 >;
 
 export interface WatchListener {
-  /** Receives all watch items exactly once and in order. `delivery` is the sequence number of this group of items. For flow control, the listener must call the stream's `consumed(delivery)`, at once or later. */
+  /**
+   * Receives all watch items exactly once and in order. `delivery` is the sequence number of this group of
+   * items. For flow control, the listener must call the stream's `consumed(delivery)`, at once or later.
+   */
   readonly receive: (items: readonly WatchItem[], delivery: number, traces?: RevisionTraces) => void;
   /** Called once if the cluster rejects the watch. No further callback follows. */
   readonly failed: (error: Error) => void;
@@ -22,7 +25,11 @@ export interface WatchListener {
   readonly restored: (revision: number) => void;
   /** Called when no server has served the watch for some seconds. The stream keeps retrying. */
   readonly interrupted?: (() => void) | undefined;
-  /** True if the listener treats a progress notification as proof that it has received all earlier events. Quorate's fan-outs always guarantee this. A client that connects without a broker may be talking to an old etcd, and must then do extra work to guarantee it. */
+  /**
+   * True if the listener treats a progress notification as proof that it has received all earlier events.
+   * Quorate's fan-outs always guarantee this. A client that connects without a broker may be talking to an
+   * old etcd, and must then do extra work to guarantee it.
+   */
   readonly needsReliableProgress?: boolean | undefined;
 }
 

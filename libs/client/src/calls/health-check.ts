@@ -12,7 +12,10 @@ export interface HealthCheckOptions {
 }
 
 const EMPTY_KEEP_ALIVE_REQUEST = etcdserverpb.LeaseKeepAliveRequest.encode({}).finish();
-/** The error codes with which a gateway rejects a user. They count as a healthy result, because a gateway checks with a quorum before it rejects a user. */
+/**
+ * The error codes with which a gateway rejects a user. They count as a healthy result, because a gateway
+ * checks with a quorum before it rejects a user.
+ */
 const AUTH_FAILURE_CODES: readonly QuorateErrorCode[] = [
   "UNAUTHENTICATED",
   "INVALID_ARGUMENT",

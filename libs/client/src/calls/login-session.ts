@@ -1,6 +1,10 @@
 import { TAKES_PARTS, type Headers } from "@quorate/transport";
 
-/** The result of one login. If the cluster rejects a request's token, the request passes its session to `RequestLogin.renew`. That method logs in only if the session is still current, so one expired token causes only one new login. */
+/**
+ * The result of one login. If the cluster rejects a request's token, the request passes its session to
+ * `RequestLogin.renew`. That method logs in only if the session is still current, so one expired token causes
+ * only one new login.
+ */
 export interface LoginSession {
   /** The auth token. `undefined` if authentication is disabled, or before the first login. */
   readonly token: string | undefined;

@@ -17,7 +17,11 @@ export interface Option<T> {
   readonly accepts: (value: unknown) => value is T;
   /** Describes an invalid value for the error message, if the value's type alone doesn't show the mistake. */
   readonly describe?: (value: unknown) => string;
-  /** Advice for the error message if the caller passes `undefined` for this option. Only options that make a write conditional have it. They reject `undefined`, because the write would silently become unconditional. */
+  /**
+   * Advice for the error message if the caller passes `undefined` for this option. Only options that make a
+   * write conditional have it. They reject `undefined`, because the write would silently become
+   * unconditional.
+   */
   readonly ifUndefined?: string;
   readonly isRequired?: true;
 }
@@ -119,7 +123,10 @@ const OPTION_NAME_HINTS: ReadonlyMap<string, string> = new Map(
   }),
 );
 
-/** An object with all of these fields is taken for a `KeyValue` or a `BucketEntry`. A program may pass such an object as the options of a write, so that the key keeps its `lease`. */
+/**
+ * An object with all of these fields is taken for a `KeyValue` or a `BucketEntry`. A program may pass such an
+ * object as the options of a write, so that the key keeps its `lease`.
+ */
 const KEY_VALUE_FIELDS = ["key", "value", "createRevision", "version", "lease"];
 /**
  * The data fields of a `KeyValue` or a `BucketEntry`. They are removed before such an object is validated as
@@ -158,7 +165,9 @@ export class CallDeclaration<Group extends OptionGroup> {
    */
   check<Given extends OptionsOf<Group> & NoExtraOptions<Given, Group>>(givenOptions: Given): Given {
     if (!isRecord(givenOptions))
-      throw invalidArgument(`The options of ${this.call} must be an object, not ${describeValue(givenOptions)}`);
+      throw invalidArgument(
+        `The options of ${this.call} must be an object, not ${describeValue(givenOptions)}`,
+      );
     const options = "createRevision" in givenOptions ? this.#withoutKeyValue(givenOptions) : givenOptions;
     for (const name in options) this.#checkOption(name, options[name]);
     for (const name of this.#requiredNames)

@@ -2,7 +2,11 @@ import { messageOf, type Clock } from "@quorate/base";
 
 /** How long failures must last before a warning. A leader election or a reconnect takes less time. */
 const WARN_AFTER_MS = 10_000;
-/** The warnings that were emitted recently, and when the first of them was emitted. They are not emitted again, so that thousands of watches give only one warning for each reason. Clients that share a clock share an entry. */
+/**
+ * The warnings that were emitted recently, and when the first of them was emitted. They are not emitted
+ * again, so that thousands of watches give only one warning for each reason. Clients that share a clock share
+ * an entry.
+ */
 const lastWarnings = new WeakMap<Clock, { readonly at: number; readonly messages: Set<string> }>();
 
 /**

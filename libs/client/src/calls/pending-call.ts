@@ -28,7 +28,10 @@ export type CallOptions = OptionsOf<typeof CALL_OPTIONS>;
 /** Validates the options of calls that take only the common call options. */
 export const PLAIN_CALL = new CallDeclaration("this call", CALL_OPTIONS);
 
-/** The result of one attempt of a call. The transport may reuse the `payload` buffer. So `PendingCall.settle`, which receives this result, must decode or copy the payload before it returns. */
+/**
+ * The result of one attempt of a call. The transport may reuse the `payload` buffer. So `PendingCall.settle`,
+ * which receives this result, must decode or copy the payload before it returns.
+ */
 export type AttemptResult =
   | { readonly kind: "ok"; readonly payload: Uint8Array }
   | {
@@ -59,7 +62,11 @@ export interface PendingCallOptions<T> extends CallKind {
    */
   readonly writes: boolean;
   readonly timeoutMs: number;
-  /** Set for a call that the library makes for a lock, queue or transaction. After this many milliseconds without a response, the request counts as lost and can be retried. See `stepOptions` in policy/retries.ts. */
+  /**
+   * Set for a call that the library makes for a lock, queue or transaction. After this many milliseconds
+   * without a response, the request counts as lost and can be retried. See `stepOptions` in
+   * policy/retries.ts.
+   */
   readonly lostAfterMs?: number | undefined;
   readonly signal: AbortSignal | undefined;
   readonly decode: (payload: Uint8Array) => T;
@@ -73,17 +80,29 @@ export interface PendingCallDependencies {
   readonly finished: () => void;
   /** The login state. `undefined` if the client has no credentials. */
   readonly login?: RequestLogin | undefined;
-  /** Limits the concurrency of calls, and decides whether a call waits in the client while there is no leader. */
+  /**
+   * Limits the concurrency of calls, and decides whether a call waits in the client while there is no leader.
+   */
   readonly policy?: CallPolicy;
-  /** Numbers the client's writes, so that a write with an unknown outcome can't take effect after a later write. */
+  /**
+   * Numbers the client's writes, so that a write with an unknown outcome can't take effect after a later
+   * write.
+   */
   readonly sequencer?: WriteSequencer;
 }
 
 /** Error codes that come from the store itself, and so prove that a member executed the call. */
 const STORE_ERROR_CODES: ReadonlySet<QuorateErrorCode> = new Set(["NOT_FOUND", "OUT_OF_RANGE"]);
-/** The interval at which a pending call checks whether its request counts as lost. Only calls with the option `lostAfterMs` make this check. */
+/**
+ * The interval at which a pending call checks whether its request counts as lost. Only calls with the option
+ * `lostAfterMs` make this check.
+ */
 const LOST_REQUEST_CHECK_INTERVAL_MS = 250;
-/** The leader rejects a write as stale if the write doesn't carry the leader's current epoch, for example after a leader change. Such a write is resent without a delay at most this many times. More rejections mean that gateways disagree about the leader. */
+/**
+ * The leader rejects a write as stale if the write doesn't carry the leader's current epoch, for example
+ * after a leader change. Such a write is resent without a delay at most this many times. More rejections mean
+ * that gateways disagree about the leader.
+ */
 const IMMEDIATE_RESENDS_MAX = 3;
 
 /**
@@ -110,7 +129,10 @@ export class PendingCall<T> {
   #retryReason: FailureReport | undefined;
   /** Why and when a read was last sent again. */
   #lastRetry: { readonly why: FailureReport; readonly at: number } | undefined;
-  /** Why an attempt of this write could not be sent, such as a missing connection. If the retries reach the deadline, the call fails with this reason. */
+  /**
+   * Why an attempt of this write could not be sent, such as a missing connection. If the retries reach the
+   * deadline, the call fails with this reason.
+   */
   #unsentReason: FailureReport | undefined;
   #isSent = false;
   /** The session of the last attempt. */
@@ -341,7 +363,8 @@ export class PendingCall<T> {
   ): void {
     if (this.#isDone) return;
     const outcome = this.#options.writes && unknownOutcome ? "unknown" : "definite";
-    // Tell the sequencer first that this write's outcome is unknown. `#finish` lets the next write of the same keys go out, and that write's header must already report this one as abandoned.
+    // Tell the sequencer first that this write's outcome is unknown. `#finish` lets the next write of the
+    // same keys go out, and that write's header must already report this one as abandoned.
     if (outcome === "unknown" && this.#sequenceHeader !== undefined)
       this.#dependencies.sequencer?.abandon(this.#sequenceHeader);
     this.#finish();

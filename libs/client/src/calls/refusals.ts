@@ -33,7 +33,10 @@ export function isOversized(error: unknown): boolean {
   return isRefusal(error, "too-many-operations") || isRefusal(error, "too-large");
 }
 
-/** Returns whether a failed call certainly had no effect. An error with the code UNKNOWN doesn't prove that: some released gateways give it the outcome "definite" although the write happened. */
+/**
+ * Returns whether a failed call certainly had no effect. An error with the code UNKNOWN doesn't prove that:
+ * some released gateways give it the outcome "definite" although the write happened.
+ */
 export function hasHadNoEffect(error: unknown): boolean {
   return error instanceof QuorateError && error.outcome === "definite" && error.code !== "UNKNOWN";
 }

@@ -30,7 +30,10 @@ export interface SpanStart {
   readonly name: string;
   readonly kind: "client" | "producer" | "consumer";
   readonly attributes: Attributes;
-  /** The trace context of the operation in another process that caused this span. It becomes the new span's parent, in place of the active span. It is also added as a span link. */
+  /**
+   * The trace context of the operation in another process that caused this span. It becomes the new span's
+   * parent, in place of the active span. It is also added as a span link.
+   */
   readonly cause?: string | undefined;
 }
 

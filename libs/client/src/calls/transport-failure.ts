@@ -73,7 +73,9 @@ export interface AttemptRequest {
   /** The headers of the login session. */
   readonly headers: Headers;
   readonly isWrite?: boolean;
-  /** The sequence number of a message of writes, which lets the leader reject a write that arrives too late. */
+  /**
+   * The sequence number of a message of writes, which lets the leader reject a write that arrives too late.
+   */
   readonly sequenceHeader?: SequenceHeader | undefined;
 }
 

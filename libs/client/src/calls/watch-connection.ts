@@ -48,7 +48,10 @@ import {
 } from "./transport-failure";
 
 export interface WatchConnectionOptions {
-  /** The ids of the client and of its connection. The fan-out uses them to divide its capacity fairly among clients. Only a gateway sets this option. */
+  /**
+   * The ids of the client and of its connection. The fan-out uses them to divide its capacity fairly among
+   * clients. Only a gateway sets this option.
+   */
   readonly share?: readonly [string, string];
   /** The request header that carries the name of the client application. */
   readonly named?: Headers | undefined;
@@ -72,15 +75,24 @@ export interface WatchConnectionOptions {
    * streams are sent together. Default: 1.
    */
   readonly heartbeatGridMs?: number;
-  /** How long to wait for the response to a heartbeat, in milliseconds. After two missing responses the stream moves to another fan-out. */
+  /**
+   * How long to wait for the response to a heartbeat, in milliseconds. After two missing responses the stream
+   * moves to another fan-out.
+   */
   readonly answerMs: number;
 }
 
 export interface WatchConnectionDependencies {
   readonly transport: Transport;
-  /** Sends the requests that open a stream. Unlike `transport`, it fails a request at once if the broker denies permission for it. Default: `transport`. */
+  /**
+   * Sends the requests that open a stream. Unlike `transport`, it fails a request at once if the broker
+   * denies permission for it. Default: `transport`.
+   */
   readonly requests?: Requests | undefined;
-  /** Waits until all data that the broker has sent so far have arrived here. It lets the stream tell a slow link from an unresponsive fan-out. Omit it if the link to the broker is fast. */
+  /**
+   * Waits until all data that the broker has sent so far have arrived here. It lets the stream tell a slow
+   * link from an unresponsive fan-out. Omit it if the link to the broker is fast.
+   */
   readonly drained?: (() => Promise<void>) | undefined;
   /**
    * Is notified of each failure to open a watch stream, and of each success, so that it can warn of an
@@ -98,7 +110,11 @@ export interface WatchConnectionDependencies {
   readonly scheduler: Scheduler;
   /** Returns a random id, never the same twice. */
   readonly newStreamId: () => StreamId;
-  /** Receives all watch items exactly once and in order. `delivery` is the sequence number of this group of items. The callback must call the stream's `consumed(delivery)`, at once or later. Until then the items count against the flow control window. */
+  /**
+   * Receives all watch items exactly once and in order. `delivery` is the sequence number of this group of
+   * items. The callback must call the stream's `consumed(delivery)`, at once or later. Until then the items
+   * count against the flow control window.
+   */
   readonly consumer: (
     items: readonly WatchItem[],
     delivery: number,
@@ -121,12 +137,18 @@ export interface WatchConnectionDependencies {
 type InboundDelivery = Pick<InboundMessage, "payload" | "isLasting" | "parcel">;
 
 const BACK_OFF = { firstMs: 50, maxMs: 1000 };
-/** How many times a stream that exceeds the watcher quota is retried. The quota may be used up by the stream's own earlier watchers: after a lost stream, they count until the old fan-out notices the loss. This many attempts outlast that delay. */
+/**
+ * How many times a stream that exceeds the watcher quota is retried. The quota may be used up by the stream's
+ * own earlier watchers: after a lost stream, they count until the old fan-out notices the loss. This many
+ * attempts outlast that delay.
+ */
 const OVER_QUOTA_ATTEMPTS = 15;
 /**
  * A watch stream that has never worked gives up after fan-outs have rejected it for this long.
  *
- * A limit on the number of attempts is not enough. Attempts are throttled, so with thousands of streams they may take minutes. Meanwhile they would delay the heartbeats of working streams. The fan-outs would drop those streams, and admit the new streams in their place.
+ * A limit on the number of attempts is not enough. Attempts are throttled, so with thousands of streams they
+ * may take minutes. Meanwhile they would delay the heartbeats of working streams. The fan-outs would drop
+ * those streams, and admit the new streams in their place.
  */
 const NEW_STREAM_REJECTION_TIMEOUT_MS = 10_000;
 /**
@@ -157,13 +179,23 @@ export class WatchConnection {
   #tokenRenewalCount = 0;
   /** True if the stream will be reopened once the consumer has freed space in the window. */
   #waitsForWindow = false;
-  /** True if a fan-out may still hold this client's watchers from an earlier stream, and count them against the user's watcher quota. */
+  /**
+   * True if a fan-out may still hold this client's watchers from an earlier stream, and count them against
+   * the user's watcher quota.
+   */
   #mayCountAgainstQuota = false;
   #hasEverWorked = false;
   #firstRejectedAt: number | undefined;
-  /** True if the current stream has received a message on its delivery subscription. Responses to heartbeats don't count, because they arrive on another subject. */
+  /**
+   * True if the current stream has received a message on its delivery subscription. Responses to heartbeats
+   * don't count, because they arrive on another subject.
+   */
   #hasReceivedDelivery = false;
-  /** How many subscriptions the broker had refused on this connection when the delivery subscription was created, or last received a message. A higher count later suggests that the broker has refused the delivery subscription. */
+  /**
+   * How many subscriptions the broker had refused on this connection when the delivery subscription was
+   * created, or last received a message. A higher count later suggests that the broker has refused the
+   * delivery subscription.
+   */
   #refusedSubscriptionsBefore = 0;
   #missedHeartbeats = 0;
   #reopenAttempts = 0;
@@ -255,7 +287,8 @@ export class WatchConnection {
   ): WatcherNumber {
     if (headers !== undefined) this.#nextRequestHeaders = headers;
     const watcher = this.#subscriber.create(spec, startRevision, seenRevision);
-    // With `mergeWithNext`, this watcher must be sent in the same message as the next watcher, so nothing is sent yet.
+    // With `mergeWithNext`, this watcher must be sent in the same message as the next watcher, so nothing is
+    // sent yet.
     if (spec.mergeWithNext === true) return watcher;
     if (this.#subscriber.stream === undefined) this.#open();
     else this.#sendCommandsSoon();
@@ -323,7 +356,11 @@ export class WatchConnection {
     return this.dependencies.requests?.refusedSubscriptions ?? 0;
   }
 
-  /** Handles a gap in the deliveries, normally by reopening the stream. The stream fails instead if the broker seems to have refused its subscription. The broker doesn't say which subscription it refuses. So a refusal is blamed on this stream's subscription if the stream has received no delivery. */
+  /**
+   * Handles a gap in the deliveries, normally by reopening the stream. The stream fails instead if the broker
+   * seems to have refused its subscription. The broker doesn't say which subscription it refuses. So a
+   * refusal is blamed on this stream's subscription if the stream has received no delivery.
+   */
   #recoverFromGap(): void {
     if (this.#hasReceivedDelivery || this.#refusedSubscriptions === this.#refusedSubscriptionsBefore)
       return this.#reopen();
@@ -377,7 +414,9 @@ export class WatchConnection {
     if (this.#closed || this.#isLoggingIn) return;
     const { login } = this.dependencies;
     if (login?.isReady === false) return this.#logIn(login, login.session);
-    // Don't open a stream while unconsumed events fill the flow control window. Each new stream gets a fresh window. So a consumer that never reads would otherwise buffer another window of events after every lost connection.
+    // Don't open a stream while unconsumed events fill the flow control window. Each new stream gets a fresh
+    // window. So a consumer that never reads would otherwise buffer another window of events after every lost
+    // connection.
     this.#waitsForWindow = !this.#hasWindowSpace;
     if (this.#waitsForWindow) return;
     this.#isReopening = false;
@@ -452,7 +491,8 @@ export class WatchConnection {
     const { login, refused } = this.dependencies;
     const failure = toAttemptResult(result);
     if (refused === undefined || failure.kind === "ok") return false;
-    // A JetStream stream that covers the cluster's subjects may answer in place of the fan-out. A watch that has worked before keeps retrying in that case, until the operator has corrected the JetStream stream.
+    // A JetStream stream that covers the cluster's subjects may answer in place of the fan-out. A watch that
+    // has worked before keeps retrying in that case, until the operator has corrected the JetStream stream.
     if (this.#hasEverWorked && findInterceptingStream(result) !== undefined) return false;
     const error = callError(failure.code, failure, "definite");
     const isPermanent = result.kind === "answer" && !isTemporary(error) && this.#shouldGiveUp(error);
@@ -551,7 +591,10 @@ export class WatchConnection {
     this.#throttle("heartbeat", () => this.#sendHeartbeatNow());
   }
 
-  /** Sends a heartbeat with all commands that the fan-out hasn't confirmed. The response tells how far the fan-out has sent the stream, which reveals lost deliveries. */
+  /**
+   * Sends a heartbeat with all commands that the fan-out hasn't confirmed. The response tells how far the
+   * fan-out has sent the stream, which reveals lost deliveries.
+   */
   #sendHeartbeatNow(): void {
     const { stream, source } = this.#subscriber;
     if (this.#closed || this.#isReopening || source === undefined) return;
@@ -561,21 +604,31 @@ export class WatchConnection {
     const { transport, pace } = this.dependencies;
     const session = this.#session;
     const releaseSlot = pace?.heartbeat.take();
-    requestPayload(transport, controlSubject(source), controlMessage, this.#requestOptions(session), (result) => {
-      releaseSlot?.();
-      if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
-      if (this.#handleRejection(result, session)) return;
-      if (result.kind === "answer") return this.#receive(result);
-      // The client is disconnected from the broker. The stream continues with the next heartbeat or after the
-      // reconnect.
-      if (result.kind === "not-sent") return;
-      this.#missedHeartbeats += 1;
-      if (result.kind === "no-responders") this.#reopen();
-      else if (this.#missedHeartbeats === 2) this.#reopenIfUnresponsive();
-    });
+    requestPayload(
+      transport,
+      controlSubject(source),
+      controlMessage,
+      this.#requestOptions(session),
+      (result) => {
+        releaseSlot?.();
+        if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
+        if (this.#handleRejection(result, session)) return;
+        if (result.kind === "answer") return this.#receive(result);
+        // The client is disconnected from the broker. The stream continues with the next heartbeat or after
+        // the reconnect.
+        if (result.kind === "not-sent") return;
+        this.#missedHeartbeats += 1;
+        if (result.kind === "no-responders") this.#reopen();
+        else if (this.#missedHeartbeats === 2) this.#reopenIfUnresponsive();
+      },
+    );
   }
 
-  /** Waits until the data in transit from the broker have arrived, and reopens the stream only if the fan-out still hasn't responded. On a slow link, heartbeat responses may be queued behind a large event. Reopening would not help then, because each new stream would send that event again. */
+  /**
+   * Waits until the data in transit from the broker have arrived, and reopens the stream only if the fan-out
+   * still hasn't responded. On a slow link, heartbeat responses may be queued behind a large event. Reopening
+   * would not help then, because each new stream would send that event again.
+   */
   #reopenIfUnresponsive(): void {
     const { drained } = this.dependencies;
     if (drained === undefined) return this.#reopen();

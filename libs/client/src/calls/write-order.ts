@@ -31,14 +31,25 @@ export interface OrderOptions {
 
 const EVERY_KEY: readonly WrittenKeys[] = [{ key: everyKey().start, rangeEnd: everyKey().end! }];
 const NO_KEYS: readonly WrittenKeys[] = [];
-/** The maximum number of pending range deletes that are tracked, because each new write must be compared with all of them. At the limit, the next range delete is treated as a write of every key. It waits for all pending writes, so from then on only that delete needs to be tracked. */
+/**
+ * The maximum number of pending range deletes that are tracked, because each new write must be compared with
+ * all of them. At the limit, the next range delete is treated as a write of every key. It waits for all
+ * pending writes, so from then on only that delete needs to be tracked.
+ */
 const RANGE_WRITES_MAX = 64;
-/** `WriteOrder` removes finished writes from its list once they outnumber the pending writes by about this many. */
+/**
+ * `WriteOrder` removes finished writes from its list once they outnumber the pending writes by about this
+ * many.
+ */
 const FINISHED_WRITES_MAX = 1024;
 
 /** A pending write, linked to the earlier and later writes of the same keys. */
 export class OrderedWrite {
-  /** Whether later writes of the same keys may be sent in the same message as this write. False if the response may make the client send this write again. Later writes must then wait until this write has finished. */
+  /**
+   * Whether later writes of the same keys may be sent in the same message as this write. False if the
+   * response may make the client send this write again. Later writes must then wait until this write has
+   * finished.
+   */
   mayShareMessage = true;
   /**
    * True if a later write of the same keys has or may have taken effect. This write must then not be sent
@@ -175,7 +186,10 @@ export class OrderedWrite {
 
 /** The pending writes of one client. */
 export class WriteOrder {
-  /** The last pending write of each key. The map uses the key's hash, because converting keys to strings would slow a put by 5 %. A hash collision only causes a needless wait. */
+  /**
+   * The last pending write of each key. The map uses the key's hash, because converting keys to strings would
+   * slow a put by 5 %. A hash collision only causes a needless wait.
+   */
   readonly #lastWriteByKeyHash = new Map<number, OrderedWrite>();
   readonly #rangeWrites = new Set<OrderedWrite>();
   /** All writes that later writes may have to wait for. Finished writes are pruned from time to time. */

@@ -28,9 +28,12 @@ export interface ApplicationLinkOptions {
 const NO_RESPONDERS_STATUS = 503;
 
 /**
- * The broker link of a client that uses the application's NATS connection. Closing the link ends only the link's own subscriptions.
+ * The broker link of a client that uses the application's NATS connection. Closing the link ends only the
+ * link's own subscriptions.
  *
- * The link calls only the connection's public methods, so it works with any version of the NATS client. The drawback is that it learns of a lost connection late. A request that is made in the meantime may be sent after the reconnect, and ends with an unknown outcome.
+ * The link calls only the connection's public methods, so it works with any version of the NATS client. The
+ * drawback is that it learns of a lost connection late. A request that is made in the meantime may be sent
+ * after the reconnect, and ends with an unknown outcome.
  */
 export class ApplicationLink implements BrokerLink {
   readonly inbox: string;
@@ -143,7 +146,11 @@ export class ApplicationLink implements BrokerLink {
   }
 }
 
-/** Returns whether the connection is up. The public API doesn't tell, so this reads the private field `protocol.connected`, which both `nats` and `@nats-io/transport-node` have. If the field is missing, the link learns of a disconnect a little later, from a status event. */
+/**
+ * Returns whether the connection is up. The public API doesn't tell, so this reads the private field
+ * `protocol.connected`, which both `nats` and `@nats-io/transport-node` have. If the field is missing, the
+ * link learns of a disconnect a little later, from a status event.
+ */
 function isConnected(connection: NatsConnectionLike): boolean {
   const { protocol } = connection as { readonly protocol?: { readonly connected?: boolean } };
   return !connection.isClosed() && protocol?.connected !== false;

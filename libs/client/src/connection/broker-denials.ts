@@ -1,7 +1,10 @@
 import { groupSubjectOf, type RequestResult, type Transport } from "@quorate/transport";
 import { errorResult, SUBSCRIPTION_LIMIT_TEXT } from "../calls/transport-failure";
 
-/** The state of one subject that has never responded: its pending requests, and how many times the broker has denied permission to publish to it. */
+/**
+ * The state of one subject that has never responded: its pending requests, and how many times the broker has
+ * denied permission to publish to it.
+ */
 interface PendingRequests {
   readonly callbacks: Set<(result: RequestResult) => void>;
   denials: number;
@@ -17,11 +20,18 @@ export class BrokerDenials {
    * application didn't make those requests.
    */
   deniedDuringDiscovery: Set<string> | undefined;
-  /** A message that says that the configured cluster was not found on the broker, although other clusters were. `connect` sets it. It is added to the errors of failing calls, until the configured cluster responds. */
+  /**
+   * A message that says that the configured cluster was not found on the broker, although other clusters
+   * were. `connect` sets it. It is added to the errors of failing calls, until the configured cluster
+   * responds.
+   */
   missingClusterMessage: string | undefined;
   /** Why the last login has failed. */
   loginError: string | undefined;
-  /** A hook that sees each denied subject first. It returns true if the denial concerns one of the library's own probes for a responsive gateway. Such a denial is not reported to the application. */
+  /**
+   * A hook that sees each denied subject first. It returns true if the denial concerns one of the library's
+   * own probes for a responsive gateway. Such a denial is not reported to the application.
+   */
   handleProbeDenial: ((subject: string) => boolean) | undefined;
   /**
    * The broker's last error that names no subject, such as an exceeded limit. It is cleared by the next
@@ -45,7 +55,8 @@ export class BrokerDenials {
     const pending = this.#pendingBySubject.get(subject);
     if (pending === undefined) return;
     pending.denials += 1;
-    // A denial doesn't say which request it concerns, so requests fail only when there is a denial for each. With fewer denials, one request may have got through before the permissions changed.
+    // A denial doesn't say which request it concerns, so requests fail only when there is a denial for each.
+    // With fewer denials, one request may have got through before the permissions changed.
     if (pending.denials < pending.callbacks.size) return;
     const message = `the broker doesn't let this connection send to ${subject}: its user lacks the permission, or the cluster has another name`;
     const hint =

@@ -17,9 +17,11 @@ export interface BrokerServerInfo {
 export type PrivacyCheck = () => QuorateError | undefined;
 
 /**
- * Returns an error if another client of the broker could read a password or token, or the response to a login.
+ * Returns an error if another client of the broker could read a password or token, or the response to a
+ * login.
  *
- * @param hasOwnInbox Whether the connection logs in to the broker, and receives responses at the private inbox of its broker user.
+ * @param hasOwnInbox Whether the connection logs in to the broker, and receives responses at the private
+ *   inbox of its broker user.
  */
 export function privacyError(
   broker: BrokerServerInfo | undefined,

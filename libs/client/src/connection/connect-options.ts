@@ -23,7 +23,11 @@ const FILE_PATH_OPTION = option<string>(
 );
 
 export const CLIENT_OPTIONS = {
-  /** The name of your application, which should be the same in all its instances. The web UI, `quorate top`, metrics, the audit log and the broker show it. Default: the name of the NATS connection in the option `connection`, if you give one. */
+  /**
+   * The name of your application, which should be the same in all its instances. The web UI, `quorate top`,
+   * metrics, the audit log and the broker show it. Default: the name of the NATS connection in the option
+   * `connection`, if you give one.
+   */
   name: STRING,
   /** The default timeout of a call in milliseconds. Default: 5000. */
   timeoutMs: POSITIVE_MILLISECONDS,
@@ -31,7 +35,11 @@ export const CLIENT_OPTIONS = {
    * The maximum number of pending calls. Further calls are rejected with RESOURCE_EXHAUSTED. Default: 65,536.
    */
   pendingCallsMax: LIMIT,
-  /** A function that returns the W3C trace context of the code that makes a call. The cluster traces the call only if this context is sampled. Default: the client uses the application's OpenTelemetry, and makes spans with it. */
+  /**
+   * A function that returns the W3C trace context of the code that makes a call. The cluster traces the call
+   * only if this context is sampled. Default: the client uses the application's OpenTelemetry, and makes
+   * spans with it.
+   */
   traceparent: callback<() => string | undefined>(),
   /**
    * Whether the client's tracing spans record the first key of each call, and the job ids that the
@@ -108,7 +116,10 @@ export const SHARED_CONNECTION_OPTIONS = {
       isConnection,
     ),
   ),
-  /** The prefix of the subjects on which the broker lets the connection receive responses. Default: the connection's own `inboxPrefix`, or `_INBOX`. */
+  /**
+   * The prefix of the subjects on which the broker lets the connection receive responses. Default: the
+   * connection's own `inboxPrefix`, or `_INBOX`.
+   */
   inboxPrefix: STRING,
   /** Called when the broker denies this client permission to use a subject. Must not throw. */
   onDenied: callback<(subject: string) => void>(),

@@ -28,7 +28,9 @@ export type AnyConnectOptions = InboxOptions & (BrokerOptions | SharedConnection
 export interface OpenConnection {
   readonly transport: Transport;
   readonly inboxPrefix: string;
-  /** Returns an error if other clients of the broker could read a password or token sent over this connection. */
+  /**
+   * Returns an error if other clients of the broker could read a password or token sent over this connection.
+   */
   readonly secrecy: PrivacyCheck;
   /** Tracks the subjects that the broker has denied to this connection, and the broker's other errors. */
   readonly denials: BrokerDenials;
@@ -46,7 +48,11 @@ export interface OpenConnection {
   readonly brokerCluster: () => string | undefined;
 }
 
-/** Returns the prefix of a user's private inbox, or `defaultPrefix` if the user or the cluster is unknown. A user needs a private inbox, because other brokers of the cluster may let every client subscribe to `_INBOX`. */
+/**
+ * Returns the prefix of a user's private inbox, or `defaultPrefix` if the user or the cluster is unknown. A
+ * user needs a private inbox, because other brokers of the cluster may let every client subscribe to
+ * `_INBOX`.
+ */
 function userInboxPrefix(
   cluster: string | undefined,
   user: string | undefined,
@@ -57,7 +63,10 @@ function userInboxPrefix(
     : new PublicSubjects(parseClusterName(cluster)).inbox(user);
 }
 
-/** For a client without a broker login: returns the broker user whose private inbox the client uses. Only a client with cluster credentials needs such an inbox. */
+/**
+ * For a client without a broker login: returns the broker user whose private inbox the client uses. Only a
+ * client with cluster credentials needs such an inbox.
+ */
 function anonymousUser({ credentials }: InboxOptions): string | undefined {
   return credentials === undefined ? undefined : ANONYMOUS_USER;
 }
@@ -68,7 +77,9 @@ function natsClusterName(broker: BrokerServerInfo | undefined): string | undefin
 
 /** Connects to a broker, or uses the application's connection. */
 export async function openConnection(options: AnyConnectOptions, clock: Clock): Promise<OpenConnection> {
-  return usesSharedConnection(options) ? shareConnection(options, { clock }) : connectToBroker(options, { clock });
+  return usesSharedConnection(options)
+    ? shareConnection(options, { clock })
+    : connectToBroker(options, { clock });
 }
 
 function usesSharedConnection(options: AnyConnectOptions): options is SharedConnectionOptions & InboxOptions {
@@ -81,7 +92,9 @@ interface DialedConnection extends BrokerConnection {
   readonly serverInfo: () => BrokerServerInfo | undefined;
   /** Returns the broker addresses that this connection knows: configured, or announced by its broker. */
   readonly addresses: () => readonly BrokerAddress[];
-  /** Returns an error if other clients of the broker could read a password or token sent over this connection. */
+  /**
+   * Returns an error if other clients of the broker could read a password or token sent over this connection.
+   */
   readonly secrecy: PrivacyCheck;
 }
 
@@ -105,7 +118,9 @@ async function connectToBroker(
   const inboxPrefixForCluster = (cluster: string | undefined): string =>
     userInboxPrefix(cluster, login ?? anonymousUser(options), ANONYMOUS_INBOX);
   let inboxPrefix = inboxPrefixForCluster(options.cluster);
-  // A user's inbox prefix contains the cluster's name, which may not be known yet. But a broker that a member runs gives that name in its server info, so the prefix can be guessed. Without the guess, the client would use the default inbox. Such a broker denies that inbox to a logged-in user, and logs an error.
+  // A user's inbox prefix contains the cluster's name, which may not be known yet. But a broker that a member
+  // runs gives that name in its server info, so the prefix can be guessed. Without the guess, the client
+  // would use the default inbox. Such a broker denies that inbox to a logged-in user, and logs an error.
   const guessInboxPrefix = (broker: BrokerServerInfo | undefined): string => {
     if (broker?.server_name?.endsWith(PRIVATE_BROKER_SUFFIX) === true)
       inboxPrefix = inboxPrefixForCluster(natsClusterName(broker));
@@ -124,7 +139,8 @@ async function connectToBroker(
         ...accessOptions,
         first: preferredBroker,
         inboxPrefix,
-        inboxPrefixFromInfo: shouldGuessInboxPrefix && preferredBroker === undefined ? guessInboxPrefix : undefined,
+        inboxPrefixFromInfo:
+          shouldGuessInboxPrefix && preferredBroker === undefined ? guessInboxPrefix : undefined,
         name: options.name ?? "quorate-client",
         onAddresses: (announced) => {
           addresses = announced;
@@ -161,7 +177,8 @@ async function connectToBroker(
     addresses: (): string[] => knownBrokers.failoverOrder(brokerChoice.current.transport.broker?.()?.address),
     dial: async (address: string, needsDifferentBroker: boolean): Promise<DialedConnection> => {
       const broker = knownBrokers.get(address)!;
-      // Read the server info over a separate connection first, before any secret is sent. This also detects a frozen broker. If the `nats` package tried to connect to such a broker, it would leak the socket.
+      // Read the server info over a separate connection first, before any secret is sent. This also detects a
+      // frozen broker. If the `nats` package tried to connect to such a broker, it would leak the socket.
       const { name, cluster, isHandshakeFirst } = await fetchBrokerInfo(
         broker.url,
         SERVER_INFO_TIMEOUT_MS,

@@ -44,7 +44,10 @@ export async function discoverClusterNames(
   return [...clusters].sort();
 }
 
-/** Extracts cluster names from a response to `$SRV.INFO`, which lists subjects such as `quorate.NAME.kv.put`. The text is searched, not parsed, because any client of the broker may respond with anything. */
+/**
+ * Extracts cluster names from a response to `$SRV.INFO`, which lists subjects such as `quorate.NAME.kv.put`.
+ * The text is searched, not parsed, because any client of the broker may respond with anything.
+ */
 function parseClusterNames(info: string): string[] {
   return Array.from(info.matchAll(/"subject":"quorate\.([\w-]{1,64})\./g), ([, name]) => name!);
 }

@@ -25,9 +25,15 @@ export class UnknownClusterError extends QuorateError {
  * is assumed to exist.
  */
 const PROBE_TIMEOUT_MS = 1000;
-/** How long one round of service discovery collects responses. The round can't end sooner, because the number of responders is unknown. */
+/**
+ * How long one round of service discovery collects responses. The round can't end sooner, because the number
+ * of responders is unknown.
+ */
 const DISCOVERY_LISTEN_MS = 250;
-/** How many discovery rounds to try while nothing responds: `named` if a cluster name is configured, `nameless` if not. Without a name the client can't continue, so it waits longer for a busy gateway. */
+/**
+ * How many discovery rounds to try while nothing responds: `named` if a cluster name is configured,
+ * `nameless` if not. Without a name the client can't continue, so it waits longer for a busy gateway.
+ */
 const DISCOVERY_ROUNDS = { named: 2, nameless: 12 };
 /**
  * The services whose responses reveal a cluster. Fan-outs are included, because a fan-out may be up before
@@ -156,7 +162,10 @@ class ClusterSearch {
     return hasAnyGateway === true && hasOwnGateway === false;
   }
 
-  /** Discovers clusters when no cluster name is configured. A logged-in client has guessed its inbox prefix, assuming that a member runs the broker. That guess may be wrong, so the default inbox is tried too. */
+  /**
+   * Discovers clusters when no cluster name is configured. A logged-in client has guessed its inbox prefix,
+   * assuming that a member runs the broker. That guess may be wrong, so the default inbox is tried too.
+   */
   async #discoverWithoutName(): Promise<string[]> {
     const defaultInbox = this.connected.inboxPrefixForCluster(undefined);
     if (defaultInbox !== this.connected.inboxPrefix) {
@@ -177,7 +186,8 @@ class ClusterSearch {
     this.#hasGateway = services.includes(SERVICE_NAME.gateway);
     let inboxPrefix = inboxPrefixOverride ?? this.connected.inboxPrefix;
     if (inboxPrefixOverride === undefined && this.isInboxDenied) {
-      // The inbox was denied, so guess another. If a member runs this broker, its NATS cluster has the name of the Quorate cluster. Such a broker lets a user receive only at an inbox that contains this name.
+      // The inbox was denied, so guess another. If a member runs this broker, its NATS cluster has the name
+      // of the Quorate cluster. Such a broker lets a user receive only at an inbox that contains this name.
       const guessedInboxPrefix = inboxPrefixForCluster(brokerCluster());
       if (guessedInboxPrefix === inboxPrefix) return [];
       inboxPrefix = guessedInboxPrefix;
@@ -201,7 +211,8 @@ class ClusterSearch {
     const probeResultKind = Promise.withResolvers<string>();
     const options = { timeoutMs: PROBE_TIMEOUT_MS, headers: IGNORED_HEADERS };
     transport.request(subject, EMPTY_BYTES, options, ({ kind }) => probeResultKind.resolve(kind));
-    // The broker sends its denial before it confirms the first flush. But the NATS client reports the denial only some event loop turns later, so a second flush waits for that.
+    // The broker sends its denial before it confirms the first flush. But the NATS client reports the denial
+    // only some event loop turns later, so a second flush waits for that.
     const flushed = transport.flush().then(() => transport.flush());
     const resultKind = await Promise.race([probeResultKind.promise, flushed.catch(() => undefined)]);
     return resultKind !== "no-responders" && !this.#deniedSubjects.has(subject);

@@ -20,9 +20,12 @@ const BUFFER_TIMEOUT_MS = 1000;
 /**
  * Routes a client's requests to a responsive gateway or fan-out, and explains the failure if there is none.
  *
- * Requests may get through while responses are lost. Between NATS accounts and over a leaf node, each direction has its own permissions, and brokers drop messages silently. A write would then take effect, but its caller would never know. To prevent that, requests wait until a probe has received a response.
+ * Requests may get through while responses are lost. Between NATS accounts and over a leaf node, each
+ * direction has its own permissions, and brokers drop messages silently. A write would then take effect, but
+ * its caller would never know. To prevent that, requests wait until a probe has received a response.
  *
- * If no response comes, the client doesn't try other inboxes, because other users may subscribe to those. `connect` doesn't fail either, because the cause may be a gateway that only hangs for a while.
+ * If no response comes, the client doesn't try other inboxes, because other users may subscribe to those.
+ * `connect` doesn't fail either, because the cause may be a gateway that only hangs for a while.
  */
 export class ServiceRequests implements Requests {
   /** Probes gateways and fan-outs, and sends each request to one that responds. */
@@ -32,7 +35,10 @@ export class ServiceRequests implements Requests {
   #verifiedInbox: string | undefined;
   /** True once a request has timed out while it waited for a probe to succeed. */
   #hasBufferTimedOut = false;
-  /** True if this NATS account imports the cluster's subjects with a NATS service import, and not with stream imports. A service import loses watch events. The response to the last probe tells which import is used. */
+  /**
+   * True if this NATS account imports the cluster's subjects with a NATS service import, and not with stream
+   * imports. A service import loses watch events. The response to the last probe tells which import is used.
+   */
   #isImportedAsService = false;
 
   constructor(

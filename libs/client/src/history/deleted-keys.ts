@@ -37,7 +37,10 @@ export interface DeletedKey {
 export interface DeletedKeys {
   /** The most recently deleted keys first. Keys of the same deletion are in key order. */
   readonly keys: readonly DeletedKey[];
-  /** The revision of the last deletion in the range, or 0 if there was none. A deletion counts even if its keys have been created again. */
+  /**
+   * The revision of the last deletion in the range, or 0 if there was none. A deletion counts even if its
+   * keys have been created again.
+   */
   readonly lastRevision: number;
   /** The revision up to which history was compacted, or 0. Keys that were deleted before are unknown. */
   readonly compactRevision: number;
@@ -57,7 +60,10 @@ export async function readDeletedKeys(
 ): Promise<DeletedKeys> {
   /** The deleted keys, ordered by their last deletion. */
   const deletions = new Map<string, DeletedKey>();
-  /** Iterates over the keys of `deletions`, oldest first, to evict those beyond `limit`. The iterator is reused for speed: each new iterator of a `Map` would have to skip the slots of all removed keys again. */
+  /**
+   * Iterates over the keys of `deletions`, oldest first, to evict those beyond `limit`. The iterator is
+   * reused for speed: each new iterator of a `Map` would have to skip the slots of all removed keys again.
+   */
   let evictionIterator: Iterator<string, undefined> | undefined;
   let lastRevision = 0;
   let compactRevision = 0;

@@ -11,7 +11,9 @@ export interface EventSpan {
 /**
  * Yields the past events of a key range in order, with their previous values.
  *
- * The events come from a watch with flow control, so few are in memory at a time. The rest stay in the store until the caller asks for them. The caller may take as long as it likes: there is no timeout, and only `signal` ends the read early.
+ * The events come from a watch with flow control, so few are in memory at a time. The rest stay in the store
+ * until the caller asks for them. The caller may take as long as it likes: there is no timeout, and only
+ * `signal` ends the read early.
  *
  * @throws {WatchCompactedError} The next events were compacted. All events before them have been yielded.
  */
@@ -24,7 +26,9 @@ export async function* eventBatches(
   let events: WatchEvent[] = [];
   let pendingAcks: (() => void)[] = [];
   let wakeGenerator = (): void => undefined;
-  // The watch begins one revision before the first event to yield, so that it fails if that event's revision is the compacted revision. Events of the compacted revision can still be watched, but they lack their previous values.
+  // The watch begins one revision before the first event to yield, so that it fails if that event's revision
+  // is the compacted revision. Events of the compacted revision can still be watched, but they lack their
+  // previous values.
   const revisions = { first: after, last: until };
   await using reader = read(
     { range, revisions, previous: true, signal, timeoutMs: Number.MAX_SAFE_INTEGER },

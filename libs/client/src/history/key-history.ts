@@ -31,7 +31,10 @@ export interface KeyHistory {
   readonly versions: readonly KeyVersion[];
   /** The store's revision at the time of the read. The history has every change up to it. */
   readonly revision: number;
-  /** The revision up to which history was compacted, or 0. The oldest entry of `versions` may be the version that the key had at that revision. Earlier versions are gone, and it is unknown whether there were any. */
+  /**
+   * The revision up to which history was compacted, or 0. The oldest entry of `versions` may be the version
+   * that the key had at that revision. Earlier versions are gone, and it is unknown whether there were any.
+   */
   readonly compactRevision: number;
   /** True if the store has older versions that were omitted because of `limit`. */
   readonly more: boolean;

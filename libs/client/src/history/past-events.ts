@@ -29,7 +29,8 @@ export interface PastEventsReceiver {
   /** Called for each event, in revision order. */
   readonly event: (event: WatchEvent) => void;
   /**
-   * Called if the history up to `revision` has been compacted. The read then continues with the events after that revision. May be called several times.
+   * Called if the history up to `revision` has been compacted. The read then continues with the events after
+   * that revision. May be called several times.
    *
    * @param signal Aborted when the read ends. Pass it to any request that this callback makes.
    */
@@ -44,7 +45,10 @@ export interface PastEventsReceiver {
 /** The revision of the first change in a store. */
 const FIRST_REVISION = 2;
 const DEFAULT_TIMEOUT_MS = 30_000;
-/** The interval at which the reader requests a progress notification. The notification tells the reader that it has received all events up to some revision, so that it knows when it is done. */
+/**
+ * The interval at which the reader requests a progress notification. The notification tells the reader that
+ * it has received all events up to some revision, so that it knows when it is done.
+ */
 const PROGRESS_INTERVAL_MS = 100;
 
 /**

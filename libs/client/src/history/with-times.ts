@@ -3,7 +3,10 @@ import type { ClusterInspection } from "../admin/cluster-inspection";
 import { QuorateError } from "../errors";
 import { withJson } from "../json";
 
-/** The timeout for reading the timestamps of revisions. It must be well above one second, which is how long a gateway may wait for a member that hangs. */
+/**
+ * The timeout for reading the timestamps of revisions. It must be well above one second, which is how long a
+ * gateway may wait for a member that hangs.
+ */
 const REVISION_TIMES_TIMEOUT_MS = 3000;
 
 /**

@@ -7,10 +7,16 @@ import type { Change } from "./informer-event";
 /** Decodes the value of a key. If it throws, only that key becomes invalid. */
 export type Decode<T> = (keyValue: KeyValue) => T;
 
-/** The informer's cache: the keys of a range with their decoded values, at one revision. The map's keys are binary strings (one character per byte), which take less memory than byte arrays. */
+/**
+ * The informer's cache: the keys of a range with their decoded values, at one revision. The map's keys are
+ * binary strings (one character per byte), which take less memory than byte arrays.
+ */
 export class InformerCache<T> {
   #entries = new Map<string, AnyEntry<T>>();
-  /** True if an equal `modRevision` proves that a key is unchanged. False after the store was restored from a backup. */
+  /**
+   * True if an equal `modRevision` proves that a key is unchanged. False after the store was restored from a
+   * backup.
+   */
   #canCompareRevisions = true;
 
   constructor(private readonly decode: Decode<T>) {}

@@ -7,7 +7,11 @@ interface CommonEventFields extends Traced {
   readonly key: Uint8Array;
   /** The key read as UTF-8. */
   readonly keyText: string;
-  /** The revision of the change. The informer may notice a deletion only when it reads the whole range again. The exact revision is then unknown, and this field holds the latest possible one. The events of one key have increasing revisions. Events of different keys may be out of revision order. */
+  /**
+   * The revision of the change. The informer may notice a deletion only when it reads the whole range again.
+   * The exact revision is then unknown, and this field holds the latest possible one. The events of one key
+   * have increasing revisions. Events of different keys may be out of revision order.
+   */
   readonly revision: number;
 }
 
@@ -17,7 +21,11 @@ interface CommonEventFields extends Traced {
  */
 export type InformerEvent<T> =
   | (CommonEventFields & { readonly type: "added"; readonly new: InformerEntry<T> })
-  | (CommonEventFields & { readonly type: "updated"; readonly old: InformerEntry<T>; readonly new: InformerEntry<T> })
+  | (CommonEventFields & {
+      readonly type: "updated";
+      readonly old: InformerEntry<T>;
+      readonly new: InformerEntry<T>;
+    })
   /** `old` is `undefined` if the key was invalid. */
   | (CommonEventFields & { readonly type: "deleted"; readonly old: InformerEntry<T> | undefined })
   | (CommonEventFields & {

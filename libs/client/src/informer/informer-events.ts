@@ -24,7 +24,10 @@ export class InformerEvents<T>
   readonly #bufferedChanges = new Deque<Change<T>>();
   /** The changes that arrived after the buffer was full, merged into one for each key. */
   readonly #coalescedChanges = new Map<string, Change<T>>();
-  /** One change may turn into two events. This holds the unread events of the change that was last taken from the buffer. */
+  /**
+   * One change may turn into two events. This holds the unread events of the change that was last taken from
+   * the buffer.
+   */
   readonly #events = new Deque<InformerEvent<T>>();
   readonly #reader = new EventReader<InformerEvent<T>>(() => this.#nextEvent());
 

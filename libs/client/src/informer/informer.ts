@@ -281,7 +281,11 @@ export class Informer<T> implements AsyncDisposable {
     const { clock } = this.dependencies;
     const { signal } = this.#closeController;
     try {
-      await listWithRetries((currentPageKeys) => this.#listOnce(currentPageKeys, restoreCountAtStart), { pageKeys, clock, signal });
+      await listWithRetries((currentPageKeys) => this.#listOnce(currentPageKeys, restoreCountAtStart), {
+        pageKeys,
+        clock,
+        signal,
+      });
     } catch (error) {
       this.#finish(error as Error);
     }
@@ -315,7 +319,10 @@ export class Informer<T> implements AsyncDisposable {
     this.#connection.consumed(delivery);
   }
 
-  /** Handles one item of the watch stream. The events of a revision are collected, and then applied to the cache in one synchronous step, so that no caller sees half a transaction. */
+  /**
+   * Handles one item of the watch stream. The events of a revision are collected, and then applied to the
+   * cache in one synchronous step, so that no caller sees half a transaction.
+   */
   #handleItem(item: WatchItem, traces: RevisionTraces | undefined): void {
     switch (item.kind) {
       case "created":

@@ -11,7 +11,10 @@ export interface ListRetryOptions {
   readonly signal: AbortSignal;
 }
 
-/** The page size is halved after each timeout, but not below this number of keys. Smaller pages help because a page of large values may take longer than the timeout, or exceed the size of one message. */
+/**
+ * The page size is halved after each timeout, but not below this number of keys. Smaller pages help because a
+ * page of large values may take longer than the timeout, or exceed the size of one message.
+ */
 const PAGE_KEYS_MIN = 16;
 
 /** The error codes after which the read is not retried, because a retry would fail in the same way. */

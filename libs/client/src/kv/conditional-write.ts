@@ -72,9 +72,11 @@ export async function putIf(
     attemptOptions: CallOptions = callOptions,
   ) => {
     const write = operation.put(key, value, { previous, ignoreValue, ...leaseOptions });
-    return tryConditionalWrite({ ...conditions, key, write, hasLease: keyMustHaveLease }, attemptOptions, client) as Promise<
-      PutResult | undefined
-    >;
+    return tryConditionalWrite(
+      { ...conditions, key, write, hasLease: keyMustHaveLease },
+      attemptOptions,
+      client,
+    ) as Promise<PutResult | undefined>;
   };
   const putWithRequestedLease = (keyMustHaveLease?: false): Promise<PutResult | undefined> =>
     ttlSeconds === undefined
@@ -84,11 +86,14 @@ export async function putIf(
           ({ lease: sharedLease, ...attemptOptions }) =>
             put({ lease: sharedLease, ignoreLease }, keyMustHaveLease, attemptOptions),
         );
-  // This write keeps the key's current lease, by `ignoreLease`. That flag fails for a missing key, so it is set only if the expected revision shows that the key exists.
+  // This write keeps the key's current lease, by `ignoreLease`. That flag fails for a missing key, so it is
+  // set only if the expected revision shows that the key exists.
   if (conditions.revision !== undefined && ttlSeconds === undefined && lease === undefined)
     return (await put({ ignoreLease: conditions.revision > 0 && keepTtl !== false }, undefined))!;
   if (keepTtl !== true) return (await putWithRequestedLease())!;
-  // With `keepTtl`, a key that has a lease keeps it, and a key without one gets the requested lease. Try each case in its own transaction, because one transaction with both branches would carry the value twice. Both may fail if another client attaches a lease between them, so repeat until one succeeds.
+  // With `keepTtl`, a key that has a lease keeps it, and a key without one gets the requested lease. Try each
+  // case in its own transaction, because one transaction with both branches would carry the value twice. Both
+  // may fail if another client attaches a lease between them, so repeat until one succeeds.
   options[ORDERED_WRITE]!.mayShareMessage = false;
   for (;;) {
     const result = (await put({ ignoreLease: true }, true)) ?? (await putWithRequestedLease(false));

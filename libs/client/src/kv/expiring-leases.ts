@@ -7,9 +7,18 @@ import { untilAborted, withDeadline } from "../calls/abort";
 import { BOOLEAN, SECONDS, type OptionsOf } from "../calls/options";
 
 export const TTL_OPTIONS = {
-  /** Deletes the key after this many seconds, unless the key is written again. The key may live longer by a tenth of this time, rounded up to whole seconds and at most a minute. The library provides the lease, so `lease` must not be given. */
+  /**
+   * Deletes the key after this many seconds, unless the key is written again. The key may live longer by a
+   * tenth of this time, rounded up to whole seconds and at most a minute. The library provides the lease, so
+   * `lease` must not be given.
+   */
   ttlSeconds: SECONDS,
-  /** If true, a key that already has a TTL or a lease keeps it, and so expires at its original time. `ttlSeconds` or `lease` then applies only if the key has neither. The default is true for `update`, and in `transact` for a key that the transaction has read. But if `ttlSeconds` or `lease` is given, the default is false. */
+  /**
+   * If true, a key that already has a TTL or a lease keeps it, and so expires at its original time.
+   * `ttlSeconds` or `lease` then applies only if the key has neither. The default is true for `update`, and
+   * in `transact` for a key that the transaction has read. But if `ttlSeconds` or `lease` is given, the
+   * default is false.
+   */
   keepTtl: BOOLEAN,
 };
 export type TimeToLiveOptions = OptionsOf<typeof TTL_OPTIONS>;
@@ -32,7 +41,11 @@ export function keepsTtl({ keepTtl, ttlSeconds, lease }: TimeToLiveOptions & Lea
   return keepTtl ?? (ttlSeconds === undefined && lease === undefined);
 }
 
-/** Keys that are written with `ttlSeconds` share leases. The ids of these leases are recognized by their upper 32 bits, which are "QTTL" in ASCII. A random id from the cluster has the same bits with a chance of one in two billion. */
+/**
+ * Keys that are written with `ttlSeconds` share leases. The ids of these leases are recognized by their upper
+ * 32 bits, which are "QTTL" in ASCII. A random id from the cluster has the same bits with a chance of one in
+ * two billion.
+ */
 const SHARED_LEASE_ID_PREFIX = 0x5154_544cn;
 
 /**
@@ -49,7 +62,11 @@ export function rejectSharedLease(id: bigint, verb: "renew" | "revoke"): void {
   );
 }
 
-/** Returns whether a put may have failed because of the lease that it shares with other keys. NOT_FOUND: the lease was revoked, or expired while this process was suspended. Permission denied: the lease is attached to another key, which the user may no longer write. */
+/**
+ * Returns whether a put may have failed because of the lease that it shares with other keys. NOT_FOUND: the
+ * lease was revoked, or expired while this process was suspended. Permission denied: the lease is attached to
+ * another key, which the user may no longer write.
+ */
 export function mayBeDueToLease(error: unknown): boolean {
   return (
     (error instanceof QuorateError && error.code === "NOT_FOUND") || isRefusal(error, "permission-denied")
@@ -120,7 +137,10 @@ export class ExpiringLeases {
     });
   }
 
-  /** Drops the shared lease for this TTL, so that the next write gets a new one. Called when the cluster has refused a write with that lease. */
+  /**
+   * Drops the shared lease for this TTL, so that the next write gets a new one. Called when the cluster has
+   * refused a write with that lease.
+   */
   forget(ttlSeconds: number): void {
     this.#currentLeaseByTtl.delete(Math.ceil(ttlSeconds));
   }

@@ -49,7 +49,8 @@ export function bindGuardToNamespace(keySpace: KeySpace | undefined, guard: Cond
 /**
  * Returns the guard with its full key, including the namespace prefix.
  *
- * @param keySpace The namespace to use if the guard isn't bound to one, because the application built the condition itself.
+ * @param keySpace The namespace to use if the guard isn't bound to one, because the application built the
+ *   condition itself.
  */
 export function absoluteGuard(guard: Condition | undefined, keySpace: KeySpace): Condition | undefined {
   if (guard === undefined) return undefined;

@@ -48,7 +48,8 @@ export class KeySpace {
    * @throws {QuorateError} INVALID_ARGUMENT: the namespace would hold every key, or those of its neighbours.
    */
   within(nestedPrefix: Bytes): KeySpace {
-    // A string prefix must end with a separator, or `app1` would include the keys of `app10`. A prefix of bytes isn't checked, because it may be an id of a fixed length, which needs no separator.
+    // A string prefix must end with a separator, or `app1` would include the keys of `app10`. A prefix of
+    // bytes isn't checked, because it may be an id of a fixed length, which needs no separator.
     if (typeof nestedPrefix === "string" && /[\p{L}\p{M}\p{N}]$/u.test(nestedPrefix)) {
       const quoted = JSON.stringify(nestedPrefix);
       const neighbour = JSON.stringify(`${nestedPrefix}0`);

@@ -68,7 +68,8 @@ export async function* rangePages(
 }
 
 /**
- * Catches the mistake of passing a prefix where a key is expected. Call it after a read of `key` has found nothing.
+ * Catches the mistake of passing a prefix where a key is expected. Call it after a read of `key` has found
+ * nothing.
  *
  * @throws {QuorateError} INVALID_ARGUMENT: `key` is the prefix of some existing keys.
  */

@@ -51,7 +51,11 @@ export const RANGE_OPTIONS = {
 };
 export type RangeOptions = ReadOptions & OptionsOf<typeof RANGE_OPTIONS>;
 
-/** The key of an internal option of a range request. It marks the request as a queue worker's search for jobs, so that the leader offers different jobs to different workers. The key is a symbol, so that applications can't set this option. */
+/**
+ * The key of an internal option of a range request. It marks the request as a queue worker's search for jobs,
+ * so that the leader offers different jobs to different workers. The key is a symbol, so that applications
+ * can't set this option.
+ */
 export const OFFER = Symbol("offer");
 
 export interface OfferOptions {
@@ -163,7 +167,8 @@ export function toKeyFields(range: Bytes | KeyRange): { key: Uint8Array; rangeEn
 
 function sortOrderOf(options: RangeOptions): etcdserverpb.RangeRequest.SortOrder {
   if (options.order === "descending") return SortOrder.DESCEND;
-  // Sorting by another field than the key needs an explicit order. Without one, etcd would apply the limit first, and sort only the keys that remain.
+  // Sorting by another field than the key needs an explicit order. Without one, etcd would apply the limit
+  // first, and sort only the keys that remain.
   if (options.order === "ascending" || (options.sortBy ?? "key") !== "key") return SortOrder.ASCEND;
   return SortOrder.NONE;
 }

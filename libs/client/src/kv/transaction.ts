@@ -92,7 +92,10 @@ export const compare = {
   missing: (key: Bytes): Condition => compare.createRevision(toExactKey(key), "=", 0),
 } as const;
 
-/** Hints for the error message when an operation of a transaction, or its `commit`, is given an option that it doesn't have. */
+/**
+ * Hints for the error message when an operation of a transaction, or its `commit`, is given an option that it
+ * doesn't have.
+ */
 export const TXN_PART_ADVICE = { ...WRITE_ADVICE, guard: "Give the guard to transact, or to txn().if." };
 const PUT_DECLARATION = new CallDeclaration("operation.put", PUT_OPTIONS, {
   ...TXN_PART_ADVICE,

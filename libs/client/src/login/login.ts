@@ -41,7 +41,12 @@ export type CredentialsSource = Credentials | (() => Credentials | Promise<Crede
 /** A valid token: printable ASCII, because it is sent in a header line. */
 const TOKEN_PATTERN = /^[ -~]+$/;
 
-/** How many times in a row a request may renew its token. One renewal is not enough, because a new token may become invalid before its first use. An operator often makes several changes that each invalidate all tokens, such as a new password and a new token key. With JSON Web Tokens, every change of a user or role does so. Such a series of changes must not end a watch or a worker. */
+/**
+ * How many times in a row a request may renew its token. One renewal is not enough, because a new token may
+ * become invalid before its first use. An operator often makes several changes that each invalidate all
+ * tokens, such as a new password and a new token key. With JSON Web Tokens, every change of a user or role
+ * does so. Such a series of changes must not end a watch or a worker.
+ */
 const TOKEN_RENEWALS_MAX = 10;
 
 function hasToken(credentials: Credentials): credentials is { readonly token: string } {

@@ -1,21 +1,32 @@
 /**
  * Admission control: limits how many transactions run at once.
  *
- * A transaction reads and then commits. If all started at once under overload, the cluster would spend its time on reads whose commits are never served. So a new transaction waits for a permit until earlier ones have ended.
+ * A transaction reads and then commits. If all started at once under overload, the cluster would spend its
+ * time on reads whose commits are never served. So a new transaction waits for a permit until earlier ones
+ * have ended.
  *
- * The application's code in a transaction may take any time, and may even wait for another transaction. So a permit is taken back from its holder if few calls are in flight, which shows that the holders aren't using the cluster. A transaction that adds a job to a queue always keeps its permit: it waits only for the cluster, and many such transactions share one call.
+ * The application's code in a transaction may take any time, and may even wait for another transaction. So a
+ * permit is taken back from its holder if few calls are in flight, which shows that the holders aren't using
+ * the cluster. A transaction that adds a job to a queue always keeps its permit: it waits only for the
+ * cluster, and many such transactions share one call.
  */
 import type { Clock, Timer } from "@quorate/base";
 import { cancelledError, QuorateError, unsentTimeoutError } from "../errors";
 import type { Lane } from "./lane";
 
-/** The key of an internal option of `transact`. Its value is an admission control permit that the caller has already acquired. The key is a symbol, so that applications can't set this option. */
+/**
+ * The key of an internal option of `transact`. Its value is an admission control permit that the caller has
+ * already acquired. The key is a symbol, so that applications can't set this option.
+ */
 export const PLACE = Symbol("place");
 
 export interface AdmissionRequest {
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
-  /** True if the transaction's permit must never be taken back. Set it only for a transaction that runs no application code. */
+  /**
+   * True if the transaction's permit must never be taken back. Set it only for a transaction that runs no
+   * application code.
+   */
   readonly keepsPlace?: boolean;
 }
 
@@ -105,7 +116,11 @@ export class Admission {
     return ROUND_TRIPS_PER_TRANSACTION * (this.lanes.reads.latencyMs + this.lanes.writes.latencyMs);
   }
 
-  /** Returns whether a new transaction may have a permit. If all permits are taken, the oldest is taken back if its holder seems idle. The number of permits is half the concurrency limit for calls, because a transaction has about two calls in flight. */
+  /**
+   * Returns whether a new transaction may have a permit. If all permits are taken, the oldest is taken back
+   * if its holder seems idle. The number of permits is half the concurrency limit for calls, because a
+   * transaction has about two calls in flight.
+   */
   #tryFreePermit(): boolean {
     const { reads, writes } = this.lanes;
     const permitsMax = Math.min(reads.limit, writes.limit) / 2;
@@ -136,7 +151,11 @@ export class Admission {
     return permit;
   }
 
-  /** Admits waiting transactions while permits are free. A transaction with too little time left to finish fails at once. Without that rule, lasting overload would admit only transactions that are about to time out, and none would succeed. */
+  /**
+   * Admits waiting transactions while permits are free. A transaction with too little time left to finish
+   * fails at once. Without that rule, lasting overload would admit only transactions that are about to time
+   * out, and none would succeed.
+   */
   #admitWaiting(): void {
     for (const waiter of this.#waiters) {
       const neededMs = Math.min(this.#typicalDurationMs, waiter.timeoutMs / 2);

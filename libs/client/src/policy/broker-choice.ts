@@ -1,9 +1,15 @@
 /**
  * Decides to which broker the client is connected.
  *
- * A broker that responds to pings may still be useless, because its member is partitioned from the quorum. A broker that doesn't respond may only be paused. Leaving it would give an unknown outcome to calls that are about to succeed. From one connection, the client can't tell which case it is in. So it never drops a connection on suspicion. It opens connections to other brokers, and moves only to one that proves to be better.
+ * A broker that responds to pings may still be useless, because its member is partitioned from the quorum. A
+ * broker that doesn't respond may only be paused. Leaving it would give an unknown outcome to calls that are
+ * about to succeed. From one connection, the client can't tell which case it is in. So it never drops a
+ * connection on suspicion. It opens connections to other brokers, and moves only to one that proves to be
+ * better.
  *
- * The proof is an end-to-end health check, to which only a leader with a quorum responds. Checks are sent only while calls get no responses, and one at a time on each connection. So their number doesn't depend on the load.
+ * The proof is an end-to-end health check, to which only a leader with a quorum responds. Checks are sent
+ * only while calls get no responses, and one at a time on each connection. So their number doesn't depend on
+ * the load.
  */
 import { backOffMs, type Clock, type Timer } from "@quorate/base";
 import type { Transport } from "@quorate/transport";
@@ -75,7 +81,10 @@ interface Candidate<Connection> {
 interface Search<Connection> {
   /** When a call that needs a leader was last made, or the broker was last suspected. An idle search ends. */
   lastNeededAt: number;
-  /** When the current broker responded to a ping. The wait for the health check counts only from then, because before that the check may just be stuck behind large messages. */
+  /**
+   * When the current broker responded to a ping. The wait for the health check counts only from then, because
+   * before that the check may just be stuck behind large messages.
+   */
   pongAt?: number;
   isPinging: boolean;
   /** True while the current broker doesn't respond to pings. */
@@ -96,12 +105,22 @@ const SEARCH_AFTER_MS = 1000;
 const HEALTH_CHECK_TIMEOUT_MS = 1500;
 /** The interval of the steps of a broker search. Each step dials at most one more broker. */
 const SEARCH_TICK_MS = 250;
-/** How long the client waits before it moves to a better broker, so that the current broker can still recover. After an outage all brokers respond at about the same time. Without this delay, all clients would move to the fastest one. */
+/**
+ * How long the client waits before it moves to a better broker, so that the current broker can still recover.
+ * After an outage all brokers respond at about the same time. Without this delay, all clients would move to
+ * the fastest one.
+ */
 const MOVE_DELAY_MS = 100;
-/** How long a connection to a candidate broker is kept. The time grows with each failure. Afterwards the address is dialled again, because a load balancer may then pick a better broker. */
+/**
+ * How long a connection to a candidate broker is kept. The time grows with each failure. Afterwards the
+ * address is dialled again, because a load balancer may then pick a better broker.
+ */
 const CANDIDATE_LIFETIME = { firstMs: 5000, maxMs: 60_000 };
 const REDIAL_BACKOFF = { firstMs: 250, maxMs: 5000 };
-/** A broker search ends when no call has needed it for this long. A gateway gives up on a call sooner. So a call that is still waiting has been retried within this time, which keeps the search going. */
+/**
+ * A broker search ends when no call has needed it for this long. A gateway gives up on a call sooner. So a
+ * call that is still waiting has been retried within this time, which keeps the search going.
+ */
 const SEARCH_IDLE_MS = 10_000;
 /**
  * After a move to another broker, the former broker has this long to pass a health check. If it passes, the
@@ -118,7 +137,10 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
   health: Health | undefined;
   #current: Connection;
   #search: Search<Connection> | undefined;
-  /** The time since which calls have been waiting for a leader without any response. `undefined` if none is waiting. */
+  /**
+   * The time since which calls have been waiting for a leader without any response. `undefined` if none is
+   * waiting.
+   */
   #waitingSince: number | undefined;
   #suspicionTimer: Timer | undefined;
 
@@ -156,7 +178,10 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     this.health?.served();
   }
 
-  /** Starts a search for a better broker. Called when there is a sign that the current broker can't reach a leader. */
+  /**
+   * Starts a search for a better broker. Called when there is a sign that the current broker can't reach a
+   * leader.
+   */
   doubt(): void {
     if (this.health !== undefined) this.#beginSearch();
   }
@@ -276,7 +301,10 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     void search.candidates.get(address)?.connection?.transport[Symbol.asyncDispose]();
     search.candidates.delete(address);
     const failureCount = (search.failures.get(address)?.count ?? 0) + 1;
-    search.failures.set(address, { count: failureCount, retryAt: this.clock.now() + backOffMs(REDIAL_BACKOFF, failureCount) });
+    search.failures.set(address, {
+      count: failureCount,
+      retryAt: this.clock.now() + backOffMs(REDIAL_BACKOFF, failureCount),
+    });
   }
 
   #move(search: Search<Connection>, address: string): void {
@@ -289,9 +317,13 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     if (oldConnection.isClosed || this.health === undefined) return oldConnection.giveUp();
     // If the former broker reaches a leader after all, its connection stays open until the writes in flight
     // there have ended or timed out.
-    this.health.check(formerConnection, { timeoutMs: FORMER_BROKER_CHECK_TIMEOUT_MS, waitsForLeader: false }, (isServing) => {
-      if (!isServing) oldConnection.giveUp();
-    });
+    this.health.check(
+      formerConnection,
+      { timeoutMs: FORMER_BROKER_CHECK_TIMEOUT_MS, waitsForLeader: false },
+      (isServing) => {
+        if (!isServing) oldConnection.giveUp();
+      },
+    );
   }
 
   #checkOnce(search: Search<Connection>, connection: Connection, onHealthy: () => void): void {

@@ -32,7 +32,10 @@ export type WatchThrottles = Readonly<Record<"open" | "heartbeat", RequestThrott
 
 /** How the policy treats a call. */
 export interface CallKind {
-  /** What the call waits for in the cluster, which selects its concurrency limiter. If omitted, no limiter applies and the call never queues. That suits a lease renewal or an operator's request. */
+  /**
+   * What the call waits for in the cluster, which selects its concurrency limiter. If omitted, no limiter
+   * applies and the call never queues. That suits a lease renewal or an operator's request.
+   */
   readonly waitsFor?: WaitsFor | undefined;
   readonly needsLeader?: boolean | undefined;
 }
@@ -64,7 +67,10 @@ export class CallPolicy {
    */
   readonly #limiters: Readonly<Record<Exclude<WaitsFor, "itself">, Lane>>;
 
-  /** @param choice Moves the client to a better broker. `undefined` if the client can't choose its broker, or must stay with its current broker. */
+  /**
+   * @param choice Moves the client to a better broker. `undefined` if the client can't choose its broker, or
+   *   must stay with its current broker.
+   */
   constructor(
     options: CallPolicyOptions,
     private readonly choice: LeaderSearch | undefined,

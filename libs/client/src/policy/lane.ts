@@ -1,9 +1,15 @@
 /**
  * An adaptive concurrency limiter for one kind of call.
  *
- * Calls that a cluster can't take yet have to wait somewhere. If they wait in the cluster, they time out there: the work is wasted, and the outcome of each write is unknown. So they wait here, where a call that times out certainly had no effect, and costs the cluster nothing. The limit falls while responses are slow, and rises while they are fast.
+ * Calls that a cluster can't take yet have to wait somewhere. If they wait in the cluster, they time out
+ * there: the work is wasted, and the outcome of each write is unknown. So they wait here, where a call that
+ * times out certainly had no effect, and costs the cluster nothing. The limit falls while responses are slow,
+ * and rises while they are fast.
  *
- * The limiter also tells a lost call from a slow one, as TCP does: a call is lost if a later call has received its response. While no responses arrive, there is no such evidence. The limiter then abandons only one call a second, or sends one beyond the limit. That call is a probe: if it gets a response, the earlier calls are lost. So a stalled cluster gets hardly any more requests.
+ * The limiter also tells a lost call from a slow one, as TCP does: a call is lost if a later call has
+ * received its response. While no responses arrive, there is no such evidence. The limiter then abandons only
+ * one call a second, or sends one beyond the limit. That call is a probe: if it gets a response, the earlier
+ * calls are lost. So a stalled cluster gets hardly any more requests.
  */
 import { Deque, type Clock, type Timer } from "@quorate/base";
 import { LOST_AFTER_MS_MIN } from "./retries";
@@ -52,7 +58,10 @@ const BYTES_IN_FLIGHT_MAX = 16 * 1024 * 1024;
  * response that takes more than a third of the call's timeout always counts as slow.
  */
 const SLOW_RESPONSE_MS = 500;
-/** The upper bound for the estimate of the best latency, which is the latency without load. No network link is assumed to be slower than this, so any excess must come from the load of other clients. */
+/**
+ * The upper bound for the estimate of the best latency, which is the latency without load. No network link is
+ * assumed to be slower than this, so any excess must come from the load of other clients.
+ */
 const BEST_LATENCY_MS_MAX = 400;
 /** With at most this many calls in flight, this client causes no queueing in the cluster. */
 const LIGHT_LOAD_CALLS_MAX = 8;
@@ -63,12 +72,17 @@ const LIGHT_LOAD_CALLS_MAX = 8;
 const LIMIT_INCREMENT = 1 / 4;
 /** The weight of one response in the moving average of the latency. */
 const LATENCY_WEIGHT = 1 / 8;
-/** The higher the average latency, the longer a call may wait before it counts as lost. This caps that wait. */
+/**
+ * The higher the average latency, the longer a call may wait before it counts as lost. This caps that wait.
+ */
 const LOSS_DELAY_MS_MAX = 5000;
 /** The interval of the probe calls that test whether a stalled cluster responds again. */
 const PROBE_INTERVAL_MS = 1000;
 const QUEUE_CHECK_INTERVAL_MS = 250;
-/** Ended calls are removed from the queues when the queues have grown by at least this many calls since the last removal. */
+/**
+ * Ended calls are removed from the queues when the queues have grown by at least this many calls since the
+ * last removal.
+ */
 const PRUNE_THRESHOLD = 1024;
 
 /** The adaptive concurrency limiter for one kind of call. Calls beyond the limit are queued. */
@@ -172,7 +186,8 @@ export class Lane {
     if (inFlightCall.sequence < this.#highestRespondedSequence) return true;
     if (now - this.#lastAbandonedAt < PROBE_INTERVAL_MS) return false;
     this.#lastAbandonedAt = now;
-    // Raise the latency estimate without waiting for a response. Otherwise, if the cluster is merely slow, every call would be abandoned before its response arrives, and the estimate would never rise.
+    // Raise the latency estimate without waiting for a response. Otherwise, if the cluster is merely slow,
+    // every call would be abandoned before its response arrives, and the estimate would never rise.
     this.#latencyMs = Math.max(this.latencyMs, (now - inFlightCall.sentAt) / 2);
     return true;
   }
@@ -214,7 +229,9 @@ export class Lane {
   get #hasCapacity(): boolean {
     return (
       this.#isUnlimited ||
-      (!this.#isPaused && this.#inFlight.size < this.#concurrencyLimit && this.#bytesInFlight < BYTES_IN_FLIGHT_MAX)
+      (!this.#isPaused &&
+        this.#inFlight.size < this.#concurrencyLimit &&
+        this.#bytesInFlight < BYTES_IN_FLIGHT_MAX)
     );
   }
 
@@ -287,16 +304,22 @@ export class Lane {
       this.#concurrencyLimit = Math.min(CONCURRENCY_LIMIT_MAX, this.#concurrencyLimit + LIMIT_INCREMENT);
     else if (sequence > this.#lastSequenceBeforeReduction && !isLightLoad) {
       const reductionFactor = isOverloaded ? 0.5 : Math.max(0.5, (0.9 * slowThresholdMs) / latencyMs);
-      this.#concurrencyLimit = Math.max(CONCURRENCY_LIMIT_MIN, Math.min(this.#concurrencyLimit, 2 * inFlightCount) * reductionFactor);
+      this.#concurrencyLimit = Math.max(
+        CONCURRENCY_LIMIT_MIN,
+        Math.min(this.#concurrencyLimit, 2 * inFlightCount) * reductionFactor,
+      );
       this.#lastSequenceBeforeReduction = this.#lastSequence;
-    } else if (isOverloaded) this.#concurrencyLimit = Math.max(CONCURRENCY_LIMIT_MIN, this.#concurrencyLimit - 1); // the cluster may still be working on the timed-out call
+    } else if (isOverloaded)
+      // The cluster may still be working on the timed-out call.
+      this.#concurrencyLimit = Math.max(CONCURRENCY_LIMIT_MIN, this.#concurrencyLimit - 1);
   }
 
   #scheduleTick(): void {
     this.#queueCheckTimer ??= this.clock.setTimer(QUEUE_CHECK_INTERVAL_MS, () => {
       this.#queueCheckTimer = undefined;
       const now = this.clock.now();
-      // Stop counting lost calls as in flight. They stay pending until their deadlines, and would otherwise use up the concurrency limit although other gateways still respond.
+      // Stop counting lost calls as in flight. They stay pending until their deadlines, and would otherwise
+      // use up the concurrency limit although other gateways still respond.
       for (const [call, inFlightCall] of this.#inFlight) {
         if (
           inFlightCall.sequence > this.#highestRespondedSequence ||

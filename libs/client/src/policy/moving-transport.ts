@@ -77,7 +77,10 @@ export class MovingTransport implements Transport {
   #currentConnection: TrackedConnection;
   #drainingConnections: TrackedConnection[] = [];
   #statusSubscription: Subscription;
-  /** True while the listeners are told of a switch to another connection. The status is "disconnected" during that time. */
+  /**
+   * True while the listeners are told of a switch to another connection. The status is "disconnected" during
+   * that time.
+   */
   #isMoving = false;
   readonly #listeners = new Set<(status: TransportStatus) => void>();
 
@@ -99,8 +102,8 @@ export class MovingTransport implements Transport {
   }
 
   /**
-   * Sends all further messages over the transport `newTransport`. Reads in flight fail at once, so that their callers
-   * retry them over the new transport.
+   * Sends all further messages over the transport `newTransport`. Reads in flight fail at once, so that their
+   * callers retry them over the new transport.
    */
   moveTo(newTransport: Transport): LeftConnection {
     const oldConnection = this.#currentConnection;

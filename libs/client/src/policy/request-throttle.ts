@@ -1,7 +1,10 @@
 import { Deque, type Clock, type Timer } from "@quorate/base";
 
 const REQUESTS_IN_FLIGHT_MAX = 128;
-/** While requests are queued, all requests in flight stop counting against the limit after this time. Otherwise a hanging server would block the requests to all other servers. */
+/**
+ * While requests are queued, all requests in flight stop counting against the limit after this time.
+ * Otherwise a hanging server would block the requests to all other servers.
+ */
 const SLOT_TIMEOUT_MS = 50;
 
 /**
@@ -21,7 +24,10 @@ export class RequestThrottle {
     private readonly waitMsMax = Infinity,
   ) {}
 
-  /** Calls `send` when fewer than the maximum number of requests are in flight, possibly at once. If `send` sends a request, it must call {@link take}. */
+  /**
+   * Calls `send` when fewer than the maximum number of requests are in flight, possibly at once. If `send`
+   * sends a request, it must call {@link take}.
+   */
   whenFree(send: () => void): void {
     this.#queuedRequests.push({ send, dueAt: this.clock.now() + this.waitMsMax });
     this.#sendWaiting();

@@ -21,7 +21,10 @@ export interface StepOptions {
 /** No call counts as lost before this time. */
 export const LOST_AFTER_MS_MIN = 1000;
 const LOST_AFTER_MS_MAX = 5000;
-/** The default timeout of a step (one of the library's internal calls). It is longer than the time for which a gateway works on a call before it gives up. */
+/**
+ * The default timeout of a step (one of the library's internal calls). It is longer than the time for which a
+ * gateway works on a call before it gives up.
+ */
 const STEP_TIMEOUT_MS = 10_000;
 
 /**
@@ -29,8 +32,8 @@ const STEP_TIMEOUT_MS = 10_000;
  * its response is lost. A step doesn't queue behind all of the application's calls. It fails before its
  * timeout only if the concurrency limiter considers it lost, not merely slow.
  *
- * @param attemptNumber Which attempt this is, counted from 1. Later ones wait longer, because the response may be
- *   large and the link slow.
+ * @param attemptNumber Which attempt this is, counted from 1. Later ones wait longer, because the response
+ *   may be large and the link slow.
  * @param timeoutMs The time that the operation has left.
  */
 export function stepOptions(attemptNumber = 1, timeoutMs = STEP_TIMEOUT_MS): StepOptions {

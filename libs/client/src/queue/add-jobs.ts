@@ -30,9 +30,17 @@ function describeInvalidId(id: unknown): string | undefined {
 }
 
 export const JOB_OPTIONS = {
-  /** The job's id. A second `add` with the same id adds nothing while the id is reserved. It is reserved until the job is finished or dead, and for at least an hour. So an `add` with an id is safe to repeat. Default: a generated id. */
+  /**
+   * The job's id. A second `add` with the same id adds nothing while the id is reserved. It is reserved until
+   * the job is finished or dead, and for at least an hour. So an `add` with an id is safe to repeat. Default:
+   * a generated id.
+   */
   id: JOB_ID_OPTION,
-  /** Frees the `id` as soon as a worker has taken the job. Use this, for example, to keep one waiting job per user. The next job with that id doesn't start before this job is finished or dead. With this option, a repeated `add` may add the job twice. Default: false. */
+  /**
+   * Frees the `id` as soon as a worker has taken the job. Use this, for example, to keep one waiting job per
+   * user. The next job with that id doesn't start before this job is finished or dead. With this option, a
+   * repeated `add` may add the job twice. Default: false.
+   */
   reuseId: BOOLEAN,
   /** Milliseconds before which no worker takes the job. A negative delay means now. */
   delayMs: DELAY,
@@ -65,7 +73,10 @@ interface NewJob extends JobOptions {
   readonly value: Uint8Array;
   /** The job's internal id, which its keys contain. */
   readonly storedId: string;
-  /** The lease for the job's key under `ids/`. That key remembers a caller-chosen id until the lease expires, so that duplicates are not added. */
+  /**
+   * The lease for the job's key under `ids/`. That key remembers a caller-chosen id until the lease expires,
+   * so that duplicates are not added.
+   */
   readonly lease: bigint | undefined;
   readonly span: ClientSpan | undefined;
 }
@@ -97,7 +108,9 @@ export class JobAdder {
     const { client, clock, admission, expiring, commits, markers } = this.context;
     const { timeoutMs = DEFAULT_ADD_TIMEOUT_MS, id, guard } = options;
     const deadline = clock.now() + timeoutMs;
-    // Under overload, most calls time out while they wait for a permit from admission control. So the expensive work is done only after that wait. The ticket is taken before, because it reserves the job's position in the queue.
+    // Under overload, most calls time out while they wait for a permit from admission control. So the
+    // expensive work is done only after that wait. The ticket is taken before, because it reserves the job's
+    // position in the queue.
     using ticket = this.#idGenerator.ticket(size);
     // Validate the payload before taking a permit: a schema is the application's code, which may itself wait
     // for a permit.
@@ -120,8 +133,17 @@ export class JobAdder {
       signal: AbortSignal | undefined,
     ): Promise<boolean> => {
       storedId = withChosenId(generatedId, id);
-      const callOptions = { timeoutMs, signal, ...(guard && { guard }), attemptsMax: isIdGuessed ? 1 : undefined };
-      const transactOptions = { ...callOptions, [PLACE]: permit, [SHARING]: { commits, ownConditionsMax: 0 } };
+      const callOptions = {
+        timeoutMs,
+        signal,
+        ...(guard && { guard }),
+        attemptsMax: isIdGuessed ? 1 : undefined,
+      };
+      const transactOptions = {
+        ...callOptions,
+        [PLACE]: permit,
+        [SHARING]: { commits, ownConditionsMax: 0 },
+      };
       const commit = (lease?: bigint): Promise<boolean> =>
         client.transact((tx) => {
           if (isIdGuessed) assume(tx, () => this.#idGenerator.conditionsOfGuess(generatedId));
@@ -192,7 +214,8 @@ export class JobAdder {
     let precedingJobId: string | undefined;
     if (id !== undefined) {
       const nameKey = keys.nameOf(storedId)!;
-      // Another call in this transaction may add or cancel a job with this id during the reads below. If so, read again.
+      // Another call in this transaction may add or cancel a job with this id during the reads below. If so,
+      // read again.
       for (let isReadCurrent = false; !isReadCurrent;) {
         const valueBeforeRead = writtenValue(tx, nameKey);
         const idHolder = await this.storedJobs.findIdHolder(
@@ -220,7 +243,8 @@ export class JobAdder {
 }
 
 /**
- * Handles the failure of an `add` that guessed the store's revision for its job id, instead of reading it. A permission denial may be due to the guess, because checking a guess needs permission to read the dead jobs.
+ * Handles the failure of an `add` that guessed the store's revision for its job id, instead of reading it. A
+ * permission denial may be due to the guess, because checking a guess needs permission to read the dead jobs.
  *
  * @returns `undefined` if the add should be retried without a guess.
  * @throws Any failure that an add without a guess would get too.

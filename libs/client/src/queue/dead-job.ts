@@ -2,7 +2,10 @@ import { parseCause, toPublicId } from "@quorate/queue";
 import type { KeyValue } from "../values/key-value";
 import { StoredJob } from "./job";
 
-/** A job that was given up: a dead letter. The fields that describe its failure are missing if the worker could not store them, for example because it had reached its quota. */
+/**
+ * A job that was given up: a dead letter. The fields that describe its failure are missing if the worker
+ * could not store them, for example because it had reached its quota.
+ */
 export class DeadJob extends StoredJob {
   /** Why the job's last attempt failed. */
   declare readonly reason?: string;

@@ -22,7 +22,9 @@ export async function wakeDueJobs(
   const wake = (key: KeyValue): Promise<unknown> => {
     const { id } = keys.delayOf(key);
     const deleteDelay = operation.delete(key.key);
-    // A delayed job has a key in `delayed` and a key in `taken`, written at the same revision. If their revisions differ, another worker has woken the job first, or somebody has deleted one of the job's keys.
+    // A delayed job has a key in `delayed` and a key in `taken`, written at the same revision. If their
+    // revisions differ, another worker has woken the job first, or somebody has deleted one of the job's
+    // keys.
     const conditions = [keys.isTaken(id, key.modRevision)];
     const deleteIfStale = {
       conditions: [compare.modRevision(key.key, "=", key.modRevision)],

@@ -9,11 +9,17 @@ import { keysRead } from "./queue-keys";
 export interface EndTakeOptions {
   /** Runs a transaction. It may retry, because each of these transactions is idempotent. */
   readonly commit: (plan: TransactionPlan) => Promise<TransactionResult>;
-  /** Asked if a quota leaves no space to store the job's retry delay. If it returns true, the worker keeps holding the job. Otherwise the job is requeued without a delay. */
+  /**
+   * Asked if a quota leaves no space to store the job's retry delay. If it returns true, the worker keeps
+   * holding the job. Otherwise the job is requeued without a delay.
+   */
   readonly mayKeep?: () => boolean;
 }
 
-/** The retry delay for a job that is too large to be moved to the dead jobs. That happens if the size limit of requests was lowered after the job was added. */
+/**
+ * The retry delay for a job that is too large to be moved to the dead jobs. That happens if the size limit of
+ * requests was lowered after the job was added.
+ */
 const TOO_LARGE_DELAY_MS = 3_600_000;
 
 /**
@@ -40,7 +46,8 @@ export async function endTake(
       now: wallClock(),
       isQuotaFull,
     });
-    // A large job is moved to `dead` in two steps, and the first copies its payload there. If the job is not dying now, such a copy is left over from an earlier move that was never completed, and is deleted.
+    // A large job is moved to `dead` in two steps, and the first copies its payload there. If the job is not
+    // dying now, such a copy is left over from an earlier move that was never completed, and is deleted.
     const hasStaleCopy = hasPayloadCopy(jobKeys) && writes?.deadAfterAttempts === undefined;
     const then = [
       ...(writes?.then ?? []),
@@ -74,7 +81,8 @@ export async function endTake(
         continue;
       }
       if (isRefusal(error, "too-large") && (!mustCopyPayload || isCopyingPayload)) {
-        // The job is dead, and the transaction that would revive it is too large. It stays dead until somebody calls `retry`.
+        // The job is dead, and the transaction that would revive it is too large. It stays dead until
+        // somebody calls `retry`.
         if (jobKeys.jobs === undefined) return true;
         if (isCopyingPayload) {
           process.emitWarning(
@@ -88,7 +96,8 @@ export async function endTake(
       }
       if (isQuotaFull || !isExhausted(error)) throw error;
       if (take.traceparent !== undefined) {
-        // A quota is full. First retry without the trace context. That may leave enough space for the job's delay, or for the record that this attempt doesn't count.
+        // A quota is full. First retry without the trace context. That may leave enough space for the job's
+        // delay, or for the record that this attempt doesn't count.
         take = { id: take.id, revision: take.revision };
         continue;
       }

@@ -29,9 +29,16 @@ import { TakeBatchSize } from "./take-batch-size";
 import { takeJob } from "./take-job";
 import { WorkerLease } from "./worker-lease";
 
-/** A read of the ready jobs fetches this many more jobs than the worker wants to take. A read that doesn't get all ready jobs counts as a backlog, and a few surplus jobs should not cause that. */
+/**
+ * A read of the ready jobs fetches this many more jobs than the worker wants to take. A read that doesn't get
+ * all ready jobs counts as a backlog, and a few surplus jobs should not cause that.
+ */
 const SPARE_JOBS = 8;
-/** After another worker has taken a job first, this worker asks the leader to offer it jobs that no other worker is about to take. It does so for this many rounds of taking jobs, even if it already knows which jobs are ready. */
+/**
+ * After another worker has taken a job first, this worker asks the leader to offer it jobs that no other
+ * worker is about to take. It does so for this many rounds of taking jobs, even if it already knows which
+ * jobs are ready.
+ */
 const CONTENDED_ROUNDS = 16;
 /** How long a worker pauses when the leader has offered all ready jobs to other workers. */
 const ALL_OFFERED_PAUSE_MS = 20;
@@ -41,13 +48,19 @@ const ALL_OFFERED_PAUSE_MS = 20;
  * result of another job.
  */
 const SUSPECT_ISOLATION_MS = 60_000;
-/** For this long after an outage, jobs whose leases have expired don't count as abandoned. Their workers may be alive, and get time to release the jobs without losing an attempt. */
+/**
+ * For this long after an outage, jobs whose leases have expired don't count as abandoned. Their workers may
+ * be alive, and get time to release the jobs without losing an attempt.
+ */
 const OUTAGE_GRACE_MS = 5000;
 
 /** The backoff for a job that must wait because an earlier job with the same id has not ended yet. */
 const SAME_ID_BACK_OFF = { firstMs: 100, maxMs: 10_000 };
 
-/** The `Queue` method that asks for a job. "work" waits for a job like "take", and later tells the dispatcher when its handler is done. */
+/**
+ * The `Queue` method that asks for a job. "work" waits for a job like "take", and later tells the dispatcher
+ * when its handler is done.
+ */
 export type TakeKind = "take" | "tryTake" | "work";
 
 interface TakeRequest extends PromiseWithResolvers<Job | undefined> {
@@ -56,9 +69,12 @@ interface TakeRequest extends PromiseWithResolvers<Job | undefined> {
 }
 
 /**
- * Dispatches jobs to the waiting `take`, `tryTake` and `work` calls of one `Queue` object. These calls share reads, a watch and a lease, and are served in order.
+ * Dispatches jobs to the waiting `take`, `tryTake` and `work` calls of one `Queue` object. These calls share
+ * reads, a watch and a lease, and are served in order.
  *
- * The dispatcher takes jobs in rounds. To avoid races with other workers, a round normally asks the leader for offers: ready jobs that are offered to this worker alone. It skips that request if it has just read or watched the ready jobs, and no other worker competes for them.
+ * The dispatcher takes jobs in rounds. To avoid races with other workers, a round normally asks the leader
+ * for offers: ready jobs that are offered to this worker alone. It skips that request if it has just read or
+ * watched the ready jobs, and no other worker competes for them.
  */
 export class JobDispatcher {
   readonly #takeRequests = new Set<TakeRequest>();
@@ -79,11 +95,16 @@ export class JobDispatcher {
    * other ready jobs.
    */
   #readySuspectCount = 0;
-  /** True while the only ready jobs are crash suspects, which must wait because another suspect is running. */
+  /**
+   * True while the only ready jobs are crash suspects, which must wait because another suspect is running.
+   */
   #waitsForSuspect = false;
   readonly #offers: OfferedJobs;
   readonly #batchSize = new TakeBatchSize();
-  /** The number of further rounds in which this worker asks the leader for offers, because it has lost a race for a job. */
+  /**
+   * The number of further rounds in which this worker asks the leader for offers, because it has lost a race
+   * for a job.
+   */
   #contendedRoundsLeft = 0;
   readonly #starvationGuard = new StarvationGuard();
   /** When the cluster was last out of reach. */
@@ -180,8 +201,11 @@ export class JobDispatcher {
       const { signal } = this.#roundController;
       setMaxListeners(0, signal); // each job that is requeued or woken adds a listener
       try {
-        // This `await` runs even without a delay. It lets all calls of one event loop turn arrive, so that they share the first read.
-        await (failureCount === 0 ? undefined : delay(this.context.clock, retryDelayMs(failureCount), signal));
+        // This `await` runs even without a delay. It lets all calls of one event loop turn arrive, so that
+        // they share the first read.
+        await (failureCount === 0
+          ? undefined
+          : delay(this.context.clock, retryDelayMs(failureCount), signal));
         await this.#takeOrWait(signal);
         failureCount = 0;
         outageWarning.succeeded();
@@ -205,7 +229,8 @@ export class JobDispatcher {
   }
 
   async #takeOrWait(signal: AbortSignal): Promise<void> {
-    // Copy the list of waiting calls. Only these may be told that the queue is empty, because the read below may be older than a call that arrives later.
+    // Copy the list of waiting calls. Only these may be told that the queue is empty, because the read below
+    // may be older than a call that arrives later.
     const requests = [...this.#takeRequests];
     const takeCount = Math.min(this.#batchSize.jobsMax, requests.length);
     const readyJobsView =
@@ -282,7 +307,8 @@ export class JobDispatcher {
 
   #needsOffers(readyJobsView: ReadyJobs | "backlog", takeableCount: number): boolean {
     if (readyJobsView === "backlog") return true;
-    // With a backlog, several workers may get in each other's way although this one has lost no race. So request offers anyway.
+    // With a backlog, several workers may get in each other's way although this one has lost no race. So
+    // request offers anyway.
     if (!readyJobsView.isComplete && !this.#hasTakeCaller) return takeableCount > 0;
     return this.#contendedRoundsLeft > 0 && takeableCount > 1;
   }
@@ -313,7 +339,8 @@ export class JobDispatcher {
         response = await this.#readQueueState(limit, signal);
       }
     } catch (error) {
-      // A full quota may prevent the requeueing of a job. If other jobs are ready, ignore the error: finishing them frees space.
+      // A full quota may prevent the requeueing of a job. If other jobs are ready, ignore the error:
+      // finishing them frees space.
       if (!isExhausted(error) || keysRead(response.results[1]).length === 0) throw error;
     }
     const [firstDelayedKey] = keysRead(response.results[3]);
@@ -333,7 +360,8 @@ export class JobDispatcher {
   }
 
   /**
-   * Puts other jobs in front of `ready` if the oldest jobs keep being released, so that they don't starve the rest. `StarvationGuard` chooses these jobs.
+   * Puts other jobs in front of `ready` if the oldest jobs keep being released, so that they don't starve the
+   * rest. `StarvationGuard` chooses these jobs.
    *
    * @returns `undefined` if the order stays unchanged, so that the oldest jobs are next.
    */
@@ -349,13 +377,19 @@ export class JobDispatcher {
       if (keyValues.length === 0) continue;
       const preferredJobs = keyValues.map((key) => keys.readyJobOf(key));
       const ids = new Set(preferredJobs.map(({ id }) => id));
-      this.#readyWatch.close(); // Close the watch, because its cache may lag: it could report these jobs as ready after they have been taken.
+      // Close the watch, because its cache may lag: it could report these jobs as ready after they have been
+      // taken.
+      this.#readyWatch.close();
       return [...preferredJobs, ...ready.filter(({ id }) => !ids.has(id))];
     }
     return undefined;
   }
 
-  /** Reads the state of the queue. Crash suspects (jobs that may have crashed an earlier worker) may have to wait. So if the read returns only such jobs, it is repeated with a higher limit, to find the ready jobs behind them. */
+  /**
+   * Reads the state of the queue. Crash suspects (jobs that may have crashed an earlier worker) may have to
+   * wait. So if the read returns only such jobs, it is repeated with a higher limit, to find the ready jobs
+   * behind them.
+   */
   async #readQueueState(limit: number, signal: AbortSignal): Promise<TransactionResult> {
     const { client, clock, keys, ttlSeconds } = this.context;
     const readDelayed = operation.range(keys.delays, { limit: DELAYED_PAGE_JOBS });
@@ -395,7 +429,11 @@ export class JobDispatcher {
     return abandonedCount > 0;
   }
 
-  /** Returns the jobs that may be taken. Crash suspects (jobs that may have crashed a worker) run one at a time. Otherwise one suspect's crashes would also use up the attempts of another. Only `work` follows this rule, because callers of `take` may hold jobs while they wait for more. */
+  /**
+   * Returns the jobs that may be taken. Crash suspects (jobs that may have crashed a worker) run one at a
+   * time. Otherwise one suspect's crashes would also use up the attempts of another. Only `work` follows this
+   * rule, because callers of `take` may hold jobs while they wait for more.
+   */
   #filterTakeable(ready: readonly ReadyJob[], isSuspectRunning: boolean): ReadyJob[] {
     const hasTakeCaller = this.#hasTakeCaller;
     const nextSuspect = isSuspectRunning ? undefined : ready.find(isSuspect);

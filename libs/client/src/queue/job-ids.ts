@@ -1,9 +1,14 @@
 /**
- * Generates the ids of new jobs. The ids define the order of the queue, and have the form `REVISION-PRODUCER-COUNT`. `REVISION` is the store's revision, read just before the job is added. So a job that is added later has a higher id. Producers need neither a clock nor a shared counter, on which they would conflict.
+ * Generates the ids of new jobs. The ids define the order of the queue, and have the form
+ * `REVISION-PRODUCER-COUNT`. `REVISION` is the store's revision, read just before the job is added. So a job
+ * that is added later has a higher id. Producers need neither a clock nor a shared counter, on which they
+ * would conflict.
  *
- * An `add` that runs alone saves that read by guessing: it uses a revision that it has seen earlier. It then commits only if no job of the queue has a higher id.
+ * An `add` that runs alone saves that read by guessing: it uses a revision that it has seen earlier. It then
+ * commits only if no job of the queue has a higher id.
  *
- * The id's last digit encodes the size of the payload, so that a worker knows how large a job is before it takes it. The size is in the id because workers in other languages might drop a separate value or key.
+ * The id's last digit encodes the size of the payload, so that a worker knows how large a job is before it
+ * takes it. The size is in the id because workers in other languages might drop a separate value or key.
  */
 import { retryWithBackoff } from "../calls/retry-with-backoff";
 import { compare, type Condition } from "../kv/transaction";
@@ -17,7 +22,10 @@ const REVISION_DIGITS = 16;
 const PRODUCER_DIGITS = 14;
 const COUNT_DIGITS = 8;
 const REVISION_READ_RETRY_FOR_MS = 10_000;
-/** After a wrong guess of the store's revision, some adds read the revision before one guesses again. Their number doubles with each wrong guess, up to this limit. */
+/**
+ * After a wrong guess of the store's revision, some adds read the revision before one guesses again. Their
+ * number doubles with each wrong guess, up to this limit.
+ */
 const READS_BEFORE_GUESS_MAX = 64;
 
 /**
@@ -27,7 +35,10 @@ const READS_BEFORE_GUESS_MAX = 64;
 export interface JobTicket extends Disposable {
   /** Returns an id based on a cached revision, or `undefined` if this call must not guess. */
   guessedId(): string | undefined;
-  /** Returns an id based on a freshly read revision. Calling this after `guessedId` has returned an id also records that the guess was wrong. */
+  /**
+   * Returns an id based on a freshly read revision. Calling this after `guessedId` has returned an id also
+   * records that the guess was wrong.
+   */
   id(): Promise<string>;
 }
 
@@ -38,11 +49,18 @@ export class JobIdGenerator {
   #producerId: string | undefined;
   #generatedIdCount = 0;
   #openTicketCount = 0;
-  /** The one `add` call that may guess the revision instead of reading it. `read` is the first read of the revision that was started after this call began. If the guess fails, the call uses that read, so that its job stays ahead of the jobs of later calls. */
+  /**
+   * The one `add` call that may guess the revision instead of reading it. `read` is the first read of the
+   * revision that was started after this call began. If the guess fails, the call uses that read, so that its
+   * job stays ahead of the jobs of later calls.
+   */
   #guessingCall: { read?: Promise<number> } | undefined;
   /** How many more adds must read the revision before one may guess it. */
   #readsUntilNextGuess = 0;
-  /** The number of adds that had to read the revision after the last wrong guess. It doubles with each wrong guess. */
+  /**
+   * The number of adds that had to read the revision after the last wrong guess. It doubles with each wrong
+   * guess.
+   */
   #readsAfterWrongGuess = 1;
 
   constructor(private readonly context: QueueContext) {}

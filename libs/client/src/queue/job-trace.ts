@@ -1,8 +1,11 @@
 // This module keeps the trace context of an `add` with its job.
 //
-// The context has no key of its own. Workers in other languages would leave such a key behind, and it would count against quotas and the size of transactions. Instead, the context is the value of the job's key in `ready` or `delayed`. A worker that requeues the job writes that value again.
+// The context has no key of its own. Workers in other languages would leave such a key behind, and it would
+// count against quotas and the size of transactions. Instead, the context is the value of the job's key in
+// `ready` or `delayed`. A worker that requeues the job writes that value again.
 //
-// There are two exceptions. If that value is needed to mark the job as a crash suspect, the context goes into the job's key in `excused`. If the job is dead, it goes into its key in `causes`.
+// There are two exceptions. If that value is needed to mark the job as a crash suspect, the context goes into
+// the job's key in `excused`. If the job is dead, it goes into its key in `causes`.
 import { TRACEPARENT } from "../calls/traces";
 import { operation, type TransactionPlan } from "../kv/transaction";
 import type { KeyValue } from "../values/key-value";

@@ -127,7 +127,10 @@ export class Job extends StoredJob implements AsyncDisposable {
   readonly #addTraceparent: string | undefined;
   /** The span of this attempt. */
   #span: ClientSpan | undefined;
-  /** True if this object must end the attempt's span when the job is no longer held. False if `work` ends the span, after the handler. */
+  /**
+   * True if this object must end the attempt's span when the job is no longer held. False if `work` ends the
+   * span, after the handler.
+   */
   #endsSpan = false;
   readonly #isCrashSuspect: boolean;
   readonly #lease: WorkerLease;
@@ -136,20 +139,29 @@ export class Job extends StoredJob implements AsyncDisposable {
   readonly #lostController = new AbortController();
   readonly #timedOut = Promise.withResolvers<void>();
   #state: "held" | "finished" | "given back" | "lost" = "held";
-  /** True once `finish` was called. If that call fails and the handler catches the error, `work` must not finish the job by itself, because the handler's result would be missing. */
+  /**
+   * True once `finish` was called. If that call fails and the handler catches the error, `work` must not
+   * finish the job by itself, because the handler's result would be missing.
+   */
   #hasTriedToFinish = false;
   /** The error of the last `finish`, if an outage has caused it. */
   #outageError: QuorateError | undefined;
   /** True once the application has got the job. */
   #isHandedOut = false;
   #wasReleaseCalled = false;
-  /** The outcome of this attempt, if it has failed. It is kept so that the failure is still recorded if the job is lost. */
+  /**
+   * The outcome of this attempt, if it has failed. It is kept so that the failure is still recorded if the
+   * job is lost.
+   */
   #failure: TakeOutcome | undefined;
   /** Aborted when the `work` loop that runs this job is stopped. See {@link workUntil}. */
   #stopSignal: AbortSignal | undefined;
   /** True while a write of this job is being retried because the store is full or a rate limit is reached. */
   #waitsForSpace = false;
-  /** What `finish` is doing. While the caller's function runs, this is the transaction of that function. At other times in `finish` it is "cluster". `undefined` outside `finish`. */
+  /**
+   * What `finish` is doing. While the caller's function runs, this is the transaction of that function. At
+   * other times in `finish` it is "cluster". `undefined` outside `finish`.
+   */
   #finishWaitsFor: Transaction | "cluster" | undefined;
   /**
    * The last call of `finish`, `fail` or a similar method. These calls run one after the other, so that no
@@ -180,7 +192,10 @@ export class Job extends StoredJob implements AsyncDisposable {
     if (lease.over.aborted) this.#onLeaseEnded();
   }
 
-  /** A signal that is aborted with a {@link ClaimLostError} when this worker loses the job, or when the handler's timeout has passed. Another worker will then get the job, so stop working on it. */
+  /**
+   * A signal that is aborted with a {@link ClaimLostError} when this worker loses the job, or when the
+   * handler's timeout has passed. Another worker will then get the job, so stop working on it.
+   */
   get lost(): AbortSignal {
     return this.#lostController.signal;
   }
@@ -220,12 +235,15 @@ export class Job extends StoredJob implements AsyncDisposable {
     if (options !== undefined) TRANSACT.check(options);
     const { client, keys, commits } = this.#context;
     const takenKey = keys.of("taken", this.#storedId);
-    // If the store is full, only a rejected commit is retried. An error that `run` throws goes to the caller, even if its cause is a full store.
+    // If the store is full, only a rejected commit is retried. An error that `run` throws goes to the caller,
+    // even if its cause is a full store.
     let isCommitting = true;
     const nameKey = keys.nameOf(this.#storedId);
     const metadataKeys = [keys.of("excused", this.#storedId), nameKey ?? []].flat();
     const sharing = { commits, ownConditionsMax: 1 };
-    // The key in `names` maps a caller-chosen id to its job. To save a read, the transaction may assume that the key still points to this job. A wrong assumption costs one retry, so it is made only if the caller has set no `attemptsMax`.
+    // The key in `names` maps a caller-chosen id to its job. To save a read, the transaction may assume that
+    // the key still points to this job. A wrong assumption costs one retry, so it is made only if the caller
+    // has set no `attemptsMax`.
     let isNameKeyAssumed = this.#ownedNameKey && options?.attemptsMax === undefined;
     let deletesMetadata = true;
     let isCallerFunctionRunning = false;
@@ -337,7 +355,10 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#isCrashSuspect;
   }
 
-  /** @internal `id` is the earlier job with the same caller-chosen id, which must end before this job starts. `waits` is how often this job was requeued without using an attempt. */
+  /**
+   * @internal `id` is the earlier job with the same caller-chosen id, which must end before this job starts.
+   *   `waits` is how often this job was requeued without using an attempt.
+   */
   get predecessor(): { readonly id: string; readonly waits: number } | undefined {
     const { after: precedingJobId, takes } = this.#excusedRecord;
     return precedingJobId === undefined ? undefined : { id: precedingJobId, waits: Math.max(0, takes) };
@@ -395,7 +416,10 @@ export class Job extends StoredJob implements AsyncDisposable {
     return error !== undefined && error === this.#outageError;
   }
 
-  /** @internal True while a write waits for space in the store. It stays true if the wait was ended because `work` is being stopped. */
+  /**
+   * @internal True while a write waits for space in the store. It stays true if the wait was ended because
+   *   `work` is being stopped.
+   */
   get waitsForRoom(): boolean {
     return this.#waitsForSpace;
   }
@@ -571,7 +595,12 @@ export class Job extends StoredJob implements AsyncDisposable {
     return error;
   }
 
-  /** True if this job may be the reason why the client was closed. A program closes its client at a shutdown, but also after an exception. A job that causes such an exception must use up attempts, or it would be retried forever. So a job is excused for only one close. A close after `work` was stopped is never blamed on the job. */
+  /**
+   * True if this job may be the reason why the client was closed. A program closes its client at a shutdown,
+   * but also after an exception. A job that causes such an exception must use up attempts, or it would be
+   * retried forever. So a job is excused for only one close. A close after `work` was stopped is never blamed
+   * on the job.
+   */
   get #mayHaveCausedClose(): boolean {
     return this.#lease.hasEndedWithClient && !this.#wasReleaseCalled && this.#stopSignal?.aborted !== true;
   }

@@ -11,7 +11,10 @@ import { CRASH_SUSPECT, type ReadyJob } from "./queue-keys";
 export interface OfferQuery {
   /** The maximum number of jobs to offer. */
   readonly count: number;
-  /** Whether the worker needs the oldest ready jobs. If false, the leader may continue after the jobs that it offered last. It may then miss an older job that has become ready in the last 100 ms. */
+  /**
+   * Whether the worker needs the oldest ready jobs. If false, the leader may continue after the jobs that it
+   * offered last. It may then miss an older job that has become ready in the last 100 ms.
+   */
   readonly needsOldest: boolean;
   /** Whether the leader may offer jobs that are suspected of having crashed a worker. */
   readonly takesSuspects: boolean;

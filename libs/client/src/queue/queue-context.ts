@@ -25,7 +25,10 @@ export interface QueueDependencies extends CommitDependencies {
   readonly client: RecipeClient & {
     transact<T>(run: (tx: Transaction) => T | Promise<T>, options?: InnerTransactOptions): Promise<T>;
   };
-  /** The client that takes and finishes jobs. Its writes may exceed the space quota a little, so that workers can still empty a queue when the store is full. */
+  /**
+   * The client that takes and finishes jobs. Its writes may exceed the space quota a little, so that workers
+   * can still empty a queue when the store is full.
+   */
   readonly workerClient: QueueDependencies["client"];
   /**
    * Like `workerClient`, but this client still works while the connection is being closed. It is used to

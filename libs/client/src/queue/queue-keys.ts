@@ -14,9 +14,11 @@ import type { KeyValue } from "../values/key-value";
 import type { OperationResult } from "../values/results";
 
 /**
- * Matches a queue name that must be rejected, because its keys would lie among the keys of another queue. For example, the keys of `app/ready` would lie among the ready keys of `app`.
+ * Matches a queue name that must be rejected, because its keys would lie among the keys of another queue. For
+ * example, the keys of `app/ready` would lie among the ready keys of `app`.
  *
- * A name such as `app/jobs` is allowed, because it is too common to reject. The queue `app` can skip its keys: they sort after all job ids, which begin with digits.
+ * A name such as `app/jobs` is allowed, because it is too common to reject. The queue `app` can skip its
+ * keys: they sort after all job ids, which begin with digits.
  */
 const NESTED_QUEUE_NAME_PATTERN =
   /\/(?:(?:ready|taken|dead|causes|delayed|excused|names|ids)(?:\/|$)|jobs\/(?:[\0-9]|$))/;
@@ -121,10 +123,18 @@ export class QueueKeys extends QueueLayout {
 
   toDelayed(id: string, dueTimeMs: number, value = ""): Operation[] {
     const dueTimeText = formatDueTime(dueTimeMs);
-    return [operation.put(this.of("taken", id), dueTimeText), operation.put(this.delayedUntil(dueTimeText, id), value)];
+    return [
+      operation.put(this.of("taken", id), dueTimeText),
+      operation.put(this.delayedUntil(dueTimeText, id), value),
+    ];
   }
 
-  /** Returns the transaction that copies a payload between `jobs` and `dead`. A job just below the request size limit can't be moved in one transaction, because the other writes of the move would exceed the limit. So its payload is copied first. The copy fits, because it is smaller than the request that added the job. */
+  /**
+   * Returns the transaction that copies a payload between `jobs` and `dead`. A job just below the request
+   * size limit can't be moved in one transaction, because the other writes of the move would exceed the
+   * limit. So its payload is copied first. The copy fits, because it is smaller than the request that added
+   * the job.
+   */
   copy(from: StoredKey, to: string): TransactionPlan {
     const conditions = [compare.modRevision(from.key, "=", from.modRevision)];
     return { conditions, then: [operation.put(to, from.value)], otherwise: [] };

@@ -196,7 +196,10 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   ): Promise<string | AddResult> {
     ADD_CALL.check(options);
     const encodedPayload = encodePayload(payload, this.#context);
-    return toAddResult(await this.#traceAdd((span) => this.#adder.add(encodedPayload, options, span)), options);
+    return toAddResult(
+      await this.#traceAdd((span) => this.#adder.add(encodedPayload, options, span)),
+      options,
+    );
   }
 
   /**
@@ -252,7 +255,9 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   }
 
   /**
-   * Stops all workers from taking jobs, until `resume`. Running jobs finish, and jobs can still be added. Some workers ignore a pause: those of Quorate 0.4.0, and programs that take jobs with their own transactions and don't check for it.
+   * Stops all workers from taking jobs, until `resume`. Running jobs finish, and jobs can still be added.
+   * Some workers ignore a pause: those of Quorate 0.4.0, and programs that take jobs with their own
+   * transactions and don't check for it.
    *
    * @returns False if the queue was paused already.
    */

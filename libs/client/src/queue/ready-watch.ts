@@ -1,9 +1,14 @@
 /**
  * Lets a worker wait until a job may be ready, and tracks which jobs are ready.
  *
- * When the worker finds nothing to take, this class opens a watch, and keeps a cache of the ready jobs up to date from its events. So a worker that keeps up takes each new job without a read. With a backlog the events would be useless work, so the watch is closed. The worker then asks the leader which jobs to take, and reads the queue only now and then.
+ * When the worker finds nothing to take, this class opens a watch, and keeps a cache of the ready jobs up to
+ * date from its events. So a worker that keeps up takes each new job without a read. With a backlog the
+ * events would be useless work, so the watch is closed. The worker then asks the leader which jobs to take,
+ * and reads the queue only now and then.
  *
- * All idle workers see each new job. To avoid a thundering herd, each first waits for a random jitter. If another worker takes the job during that time, it keeps waiting. The jitter starts at 0, grows when the worker loses a race for a job, and shrinks when it gets a job.
+ * All idle workers see each new job. To avoid a thundering herd, each first waits for a random jitter. If
+ * another worker takes the job during that time, it keeps waiting. The jitter starts at 0, grows when the
+ * worker loses a race for a job, and shrinks when it gets a job.
  */
 import { systemScheduler, type Timer } from "@quorate/base";
 import { WatchCompactedError, type WatchEvent } from "../watch/watch";
@@ -17,13 +22,19 @@ export interface ReadyJobs {
   /** False if more jobs are ready than `ready` holds. */
   readonly isComplete: boolean;
   readonly revision: number;
-  /** The time until the queue must be read again, because a delayed job becomes due or a job will count as abandoned. May be `Infinity`. */
+  /**
+   * The time until the queue must be read again, because a delayed job becomes due or a job will count as
+   * abandoned. May be `Infinity`.
+   */
   readonly dueInMs: number;
 }
 
 const JITTER_MS_MIN = 16;
 const JITTER_MS_MAX = 1000;
-/** When a key in `taken` is deleted, another worker's lease may have expired. So this worker checks for abandoned jobs within this time. It picks a random moment in the second half. */
+/**
+ * When a key in `taken` is deleted, another worker's lease may have expired. So this worker checks for
+ * abandoned jobs within this time. It picks a random moment in the second half.
+ */
 const ABANDONED_CHECK_MS = 1000;
 /**
  * The longest timer for a delayed job. The wall clock may jump and timers don't, so a long delay is rechecked
@@ -43,16 +54,24 @@ const IDLE_CLOSE_MS = 10_000;
 export class ReadyWatch {
   #watchController: AbortController | undefined;
   #readyJobsById = new Map<string, ReadyJob>();
-  /** The revision that the cache of ready jobs reflects: that of the last read, or of a later watch event in `ready`. */
+  /**
+   * The revision that the cache of ready jobs reflects: that of the last read, or of a later watch event in
+   * `ready`.
+   */
   #revision = 0;
-  /** The revision of the last read. Watch events up to this revision are ignored, because that read includes them. */
+  /**
+   * The revision of the last read. Watch events up to this revision are ignored, because that read includes
+   * them.
+   */
   #readRevision = 0;
   /** True if the queue must be read again, because the watch events may not show everything. */
   #needsRead = true;
   /** True while no fan-out serves the watch. */
   #isInterrupted = false;
   #scheduledRead: { readonly at: number; readonly timer: Timer } | undefined;
-  /** Until this time, a worker without a watch assumes that jobs are still ready, and doesn't read the queue. */
+  /**
+   * Until this time, a worker without a watch assumes that jobs are still ready, and doesn't read the queue.
+   */
   #backlogUntil = -Infinity;
   #idleTimer: Timer | undefined;
   #waiter: Waiter | undefined;
@@ -187,7 +206,8 @@ export class ReadyWatch {
     };
     try {
       for await (const event of client.watch([keys.delays, keys.states], options))
-        if (this.#watchController === watchController && event.revision > this.#readRevision) this.#applyEvent(event);
+        if (this.#watchController === watchController && event.revision > this.#readRevision)
+          this.#applyEvent(event);
     } catch (error) {
       if (this.#watchController === watchController && !(error instanceof WatchCompactedError))
         this.#waiter?.reject(error);

@@ -1,9 +1,12 @@
 /**
  * Prevents jobs that are released again and again from starving the other jobs.
  *
- * A released job keeps its position in the queue, and uses up no attempt. So a worker that always takes the first ready job could cycle among a few released jobs forever. They can't be moved to the end, because a job's position is its id.
+ * A released job keeps its position in the queue, and uses up no attempt. So a worker that always takes the
+ * first ready job could cycle among a few released jobs forever. They can't be moved to the end, because a
+ * job's position is its id.
  *
- * So the worker alternates. After it has released a job a second time, it takes one job that it has never released. Then it continues with the job that follows the one that it released last.
+ * So the worker alternates. After it has released a job a second time, it takes one job that it has never
+ * released. Then it continues with the job that follows the one that it released last.
  */
 export class StarvationGuard {
   /** The highest id that was released. */

@@ -34,7 +34,10 @@ interface NewJob {
   readonly after?: string | undefined;
 }
 
-/** Says that a caller-chosen id is in use. If a live job has that id, `liveId` is the job's internal id. `liveId` is missing if the id is only remembered under `ids/`, or is itself the unique id of a job. */
+/**
+ * Says that a caller-chosen id is in use. If a live job has that id, `liveId` is the job's internal id.
+ * `liveId` is missing if the id is only remembered under `ids/`, or is itself the unique id of a job.
+ */
 interface IdHolder {
   readonly liveId?: string;
 }
@@ -82,7 +85,9 @@ export class StoredJobs {
   }
 
   /**
-   * Finds what keeps a job id in use: a live job that has the id, or any job that had it recently. A dead job frees its caller-chosen id just as a finished job does. Otherwise a nightly job that has died once would never run again.
+   * Finds what keeps a job id in use: a live job that has the id, or any job that had it recently. A dead job
+   * frees its caller-chosen id just as a finished job does. Otherwise a nightly job that has died once would
+   * never run again.
    *
    * @param finishingJobKey The key in `jobs` of the job that this transaction finishes. That job doesn't
    *   count as a holder.

@@ -1,7 +1,11 @@
 /**
  * Takes one job. Each take is a transaction of its own, because its revision is the job's fencing token.
  *
- * If the response to a take is lost, the worker must find out whether it holds the job. A take succeeds only while the job's key in `ready` has the revision that the worker has read. So the worker rewrites that key, which stops a delayed take from succeeding later. Then it checks whether the job's key in `taken` has the worker's lease. Unlike other transactions, a take therefore needs no commit marker (a key that records its commit).
+ * If the response to a take is lost, the worker must find out whether it holds the job. A take succeeds only
+ * while the job's key in `ready` has the revision that the worker has read. So the worker rewrites that key,
+ * which stops a delayed take from succeeding later. Then it checks whether the job's key in `taken` has the
+ * worker's lease. Unlike other transactions, a take therefore needs no commit marker (a key that records its
+ * commit).
  */
 import { hasHadNoEffect, isBusy, isExhausted } from "../calls/refusals";
 import { isTemporary, retryWithBackoff } from "../calls/retry-with-backoff";
@@ -33,7 +37,11 @@ type CommitOperations = (
   ...operations: Operation[]
 ) => Promise<{ revision: number; results: readonly OperationResult[] }>;
 
-/** Takes a job if it is still ready. The call waits for the outcome even after the worker's lease has ended. A take uses up one of the job's attempts, and the worker can give that attempt back only if it knows that the take succeeded. */
+/**
+ * Takes a job if it is still ready. The call waits for the outcome even after the worker's lease has ended. A
+ * take uses up one of the job's attempts, and the worker can give that attempt back only if it knows that the
+ * take succeeded.
+ */
 export async function takeJob(
   readyJob: ReadyJob,
   lease: WorkerLease,
@@ -145,7 +153,11 @@ async function resolveLostTake(
   return stored?.modRevision === taken.modRevision ? { job: stored, excused, mark: job.mark } : undefined;
 }
 
-/** Finds the revision at which a key was first changed or deleted after `writtenRevision`, by binary search up to `currentRevision`. If that revision has been compacted, returns the first revision that can still be read. */
+/**
+ * Finds the revision at which a key was first changed or deleted after `writtenRevision`, by binary search up
+ * to `currentRevision`. If that revision has been compacted, returns the first revision that can still be
+ * read.
+ */
 async function findFirstChange(
   key: string,
   writtenRevision: number,

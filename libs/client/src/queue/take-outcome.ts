@@ -1,8 +1,12 @@
 // Decides what happens to a job when a take (one worker's hold on it) ends without `finish`.
 //
-// Only the job's own failure should use up an attempt. But a crashed worker can't report a failure. If only reported failures counted, a job that kills its workers would run forever. And a partitioned worker looks the same as a crashed one.
+// Only the job's own failure should use up an attempt. But a crashed worker can't report a failure. If only
+// reported failures counted, a job that kills its workers would run forever. And a partitioned worker looks
+// the same as a crashed one.
 //
-// So every take counts as an attempt at first. A worker that survives *excuses* its take afterwards, which gives the attempt back. That works even if another worker has meanwhile requeued the job, taken it, or given it up.
+// So every take counts as an attempt at first. A worker that survives *excuses* its take afterwards, which
+// gives the attempt back. That works even if another worker has meanwhile requeued the job, taken it, or
+// given it up.
 import {
   countAttempts,
   parseCause,
@@ -61,7 +65,11 @@ export interface TakeOutcomeWrites {
 }
 
 const CRASH_REASON = "its worker ended or froze";
-/** The maximum number of revisions in a job's record of excused attempts (attempts that don't count against it). The revisions keep one attempt from being excused twice. A few are enough, because a worker resends an excuse only until it gets a response. */
+/**
+ * The maximum number of revisions in a job's record of excused attempts (attempts that don't count against
+ * it). The revisions keep one attempt from being excused twice. A few are enough, because a worker resends an
+ * excuse only until it gets a response.
+ */
 const EXCUSED_REVISIONS_MAX = 16;
 
 /**
@@ -79,7 +87,9 @@ export function planTakeOutcome(
   const { jobs: job, ready, taken } = jobKeys;
   const { keys, attemptsMax, now, isQuotaFull } = planInput;
   if (job === undefined)
-    return outcome.kind === "excused" ? planRevival(take, outcome.isClientClose, jobKeys, planInput) : undefined;
+    return outcome.kind === "excused"
+      ? planRevival(take, outcome.isClientClose, jobKeys, planInput)
+      : undefined;
   const excusedRecord = parseExcused(job, jobKeys.excused);
   const isLatestTake = job.modRevision === take.revision;
   const isAbandoned = isLatestTake && ready === undefined && taken === undefined;
@@ -98,7 +108,8 @@ export function planTakeOutcome(
 
   if (outcome.kind === "excused") {
     const updatedExcusedRecord = withExcuse(excusedRecord, take, outcome.isClientClose);
-    // Write nothing if the attempt is excused already, or if the store has no record of this take. The latter happens after a restore from a backup.
+    // Write nothing if the attempt is excused already, or if the store has no record of this take. The latter
+    // happens after a restore from a backup.
     if (
       updatedExcusedRecord === undefined ||
       job.modRevision < take.revision ||
@@ -141,7 +152,10 @@ export function planTakeOutcome(
   };
 }
 
-/** Handles an excuse that arrives after the job has died. The job ran out of attempts only because the excused attempt was counted, so it is requeued. Its other attempts still count. */
+/**
+ * Handles an excuse that arrives after the job has died. The job ran out of attempts only because the excused
+ * attempt was counted, so it is requeued. Its other attempts still count.
+ */
 function planRevival(
   take: Take,
   isClientClose: boolean | undefined,

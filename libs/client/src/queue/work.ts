@@ -32,7 +32,11 @@ export const WORK_OPTIONS = {
    * failed. Default: no limit.
    */
   timeoutMs: POSITIVE_MILLISECONDS,
-  /** The delay in milliseconds before a job whose handler threw is retried. If you give a delay, it doubles with each attempt, up to a minute. By default the delay starts at 1 s and quadruples with each attempt, up to 15 minutes. */
+  /**
+   * The delay in milliseconds before a job whose handler threw is retried. If you give a delay, it doubles
+   * with each attempt, up to a minute. By default the delay starts at 1 s and quadruples with each attempt,
+   * up to 15 minutes.
+   */
   retryDelayMs: DELAY,
   /**
    * Called with what a handler has thrown, or with the reason why its job could not be finished. Default: a
@@ -101,7 +105,8 @@ export async function work(
    */
   async function handleWithTimeout(job: Job): Promise<void> {
     let timer: Timer | undefined;
-    // Time spent waiting for the cluster, or for space in the store, is not the handler's fault. If the handler is in such a wait when its timeout expires, the timeout starts again.
+    // Time spent waiting for the cluster, or for space in the store, is not the handler's fault. If the
+    // handler is in such a wait when its timeout expires, the timeout starts again.
     const startTimer = (handlerTimeoutMs: number): void => {
       timer = clock.setTimer(handlerTimeoutMs, () =>
         job.waitsForCluster || (job.waitsForRoom && !stopSignal.signal.aborted)

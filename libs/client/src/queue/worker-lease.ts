@@ -56,7 +56,11 @@ export class WorkerLease implements AsyncDisposable {
     return !this.over.aborted && this.lease.remainingMs > 0;
   }
 
-  /** True if this process has recently stalled for so long that it missed a lease renewal. A job's handler may have blocked the event loop, and would do so again. So if the lease is lost after a stall, each held job uses up an attempt. A lease that is lost in an outage costs no attempt. */
+  /**
+   * True if this process has recently stalled for so long that it missed a lease renewal. A job's handler may
+   * have blocked the event loop, and would do so again. So if the lease is lost after a stall, each held job
+   * uses up an attempt. A lease that is lost in an outage costs no attempt.
+   */
   get hasFrozen(): boolean {
     this.#checkForStall();
     return this.context.clock.now() - this.#lastStalledAt < this.#ttlMs;

@@ -67,7 +67,8 @@ async function joinQueueAndWait(
     const { key, createRevision } = contender;
     const acquiredHeader = isFirst ? header : await queue.untilFirst(joinResult);
     if (acquiredHeader === undefined) throw new ClaimLostError(key, "its key was deleted before it was had");
-    // The response may be old if this process was suspended. So check by the local clock that the lease is still valid.
+    // The response may be old if this process was suspended. So check by the local clock that the lease is
+    // still valid.
     if (lease.remainingMs === 0) throw new ClaimLostError(key, "its lease ended before it was had");
     return { key, createRevision, revision: acquiredHeader.revision, lease };
   } catch (error) {

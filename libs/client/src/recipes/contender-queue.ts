@@ -18,7 +18,10 @@ export interface ContenderStore {
    * such as after a compaction. That is harmless, because the queue then reads the keys again.
    */
   untilDeleted(keys: readonly Uint8Array[], fromRevision: number): Promise<unknown>;
-  /** Reads a range, and returns only those keys that belong to contenders. If this method is missing, every key counts as a contender, as in etcd. */
+  /**
+   * Reads a range, and returns only those keys that belong to contenders. If this method is missing, every
+   * key counts as a contender, as in etcd.
+   */
   contenders?(keys: KeyRange): Promise<Contenders>;
 }
 
@@ -57,7 +60,10 @@ export function isQueued({ key, createRevision }: Omit<Contender, "lease">): Con
   return compare.createRevision(key, "=", createRevision);
 }
 
-/** Returns the transaction that changes the value of a contender's key, provided that the contender is still in the queue. */
+/**
+ * Returns the transaction that changes the value of a contender's key, provided that the contender is still
+ * in the queue.
+ */
 export function proclaimPlan(contender: Contender, value: Bytes): TransactionPlan {
   const put = operation.put(contender.key, value, { lease: contender.lease });
   return { conditions: [isQueued(contender)], then: [put], otherwise: [] };

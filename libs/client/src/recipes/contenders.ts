@@ -1,7 +1,9 @@
 /**
  * Distinguishes the contenders of a lock or an election from other keys under its name.
  *
- * etcd treats every key under `NAME/` as a contender. So the data key `orders/7/items` would hold the lock `orders/7` for ever, and the leader of `sched/eu` would also lead `sched`. This client ignores such keys. It orders the real contenders as etcd's clients do, so both kinds of client can share a lock.
+ * etcd treats every key under `NAME/` as a contender. So the data key `orders/7/items` would hold the lock
+ * `orders/7` for ever, and the leader of `sched/eu` would also lead `sched`. This client ignores such keys.
+ * It orders the real contenders as etcd's clients do, so both kinds of client can share a lock.
  */
 import { decodeUtf8 } from "@quorate/base";
 import type { CallOptions } from "../calls/pending-call";
@@ -22,7 +24,11 @@ export interface Contenders {
  * of a session, a sequence number follows.
  */
 const CONTENDER_NAME_PATTERN = /^(-?[0-9a-f]+)(?:-\d+)?$/;
-/** A key name with at least this many digits is accepted as a contender's name, even if it isn't the id of the key's current lease. The two differ after `proclaim` has given the key another lease. Lease ids that a cluster chooses have more digits than this. */
+/**
+ * A key name with at least this many digits is accepted as a contender's name, even if it isn't the id of the
+ * key's current lease. The two differ after `proclaim` has given the key another lease. Lease ids that a
+ * cluster chooses have more digits than this.
+ */
 const LEASE_DIGITS_MIN = 12;
 
 /**
@@ -36,7 +42,12 @@ export function isContender(contenderRange: KeyRange, { key, keyText, lease }: K
   const nameAfterPrefix = decodeUtf8(key.subarray(contenderRange.start.length));
   if (lease === 0n || nameAfterPrefix.includes("/")) return false;
   const leaseIdInName = CONTENDER_NAME_PATTERN.exec(nameAfterPrefix)?.[1] ?? "";
-  if (leaseIdInName === lease.toString(16) || leaseIdInName === lease.toString() || leaseIdInName.length >= LEASE_DIGITS_MIN) return true;
+  if (
+    leaseIdInName === lease.toString(16) ||
+    leaseIdInName === lease.toString() ||
+    leaseIdInName.length >= LEASE_DIGITS_MIN
+  )
+    return true;
   throw new QuorateError(
     "FAILED_PRECONDITION",
     `Cannot use the lock or election ${JSON.stringify(decodeUtf8(contenderRange.start.subarray(0, -1)))}: the key ${JSON.stringify(keyText)} has a lease, so it may be a contender, but it isn't named after that lease. Choose a name that no other keys begin with`,

@@ -57,7 +57,9 @@ export class Election {
   }
 
   /**
-   * Yields the current leader, then every new leader and every proclaimed value: `for await (const leader of election.observe())`. After a compaction, values in between may be missing. The iteration ends when the loop exits, the signal is aborted or the client is closed.
+   * Yields the current leader, then every new leader and every proclaimed value:
+   * `for await (const leader of election.observe())`. After a compaction, values in between may be missing.
+   * The iteration ends when the loop exits, the signal is aborted or the client is closed.
    *
    * @param options.onNoLeader Called when nobody leads: at the start, or after the last leader has left.
    */

@@ -34,7 +34,9 @@ export class Mutex {
     return (await this.#acquire(options, { mayWait: true }))!;
   }
 
-  /** Acquires the lock without waiting. Returns `undefined` if another contender has the lock or waits for it. */
+  /**
+   * Acquires the lock without waiting. Returns `undefined` if another contender has the lock or waits for it.
+   */
   async tryLock(options: WaitOptions = {}): Promise<HeldLock | undefined> {
     return this.#acquire(options, { mayWait: false });
   }

@@ -37,7 +37,8 @@ export class SessionClaims implements ClaimSource {
       lease.id,
     );
     const leaseShare = new SessionLeaseShare(key, lease, sessionEndSignal, dependencies);
-    const createStore = (signal: AbortSignal): SessionStore => new SessionStore(signal, leaseShare, dependencies);
+    const createStore = (signal: AbortSignal): SessionStore =>
+      new SessionStore(signal, leaseShare, dependencies);
     return Promise.resolve({ lease: leaseShare, keySuffix, store: createStore });
   }
 }
@@ -67,7 +68,10 @@ class SessionLeaseShare implements ClaimLease {
     return this.lost.aborted ? 0 : this.lease.remainingMs;
   }
 
-  /** Commits a transaction, and repeats it until a response arrives. The transaction must be safe to repeat even if it has already taken effect. */
+  /**
+   * Commits a transaction, and repeats it until a response arrives. The transaction must be safe to repeat
+   * even if it has already taken effect.
+   */
   write(plan: TransactionPlan): Promise<TransactionResult> {
     const pendingWrite = this.#commitUntilResponse(plan);
     this.#pendingWrite = pendingWrite.catch(() => undefined);
@@ -93,20 +97,22 @@ class SessionLeaseShare implements ClaimLease {
     const { clock } = this.dependencies;
     const options: CommitOptions = { signal: this.lost, resolveTimeoutMs: Infinity };
     for (;;) {
-      // Repeat until a response arrives. A repeat is safe even if the earlier outcome stayed unknown. The earlier transaction also writes a commit marker (a key with its own lease). That lease has expired by then, so the earlier transaction can't take effect any more.
-      const outcome = await retryWithBackoff(
-        () => commitWithKnownOutcome(plan, options, this.dependencies),
-        {
-          clock,
-          signal: this.lost,
-        },
-      );
+      // Repeat until a response arrives. A repeat is safe even if the earlier outcome stayed unknown. The
+      // earlier transaction also writes a commit marker (a key with its own lease). That lease has expired by
+      // then, so the earlier transaction can't take effect any more.
+      const outcome = await retryWithBackoff(() => commitWithKnownOutcome(plan, options, this.dependencies), {
+        clock,
+        signal: this.lost,
+      });
       if (outcome.kind === "answered") return outcome.result;
     }
   }
 }
 
-/** Sends a contender's writes through its handle on the session's lease. If the contender gives up, it doesn't wait for the outcome of its write. */
+/**
+ * Sends a contender's writes through its handle on the session's lease. If the contender gives up, it doesn't
+ * wait for the outcome of its write.
+ */
 class SessionStore extends RetryingStore {
   constructor(
     /** Aborted when the contender stops waiting for the lock or leadership. */

@@ -89,12 +89,19 @@ const CONFLICT_BACKOFF_MS_MAX = 2000;
  * be waiting for a call that is queued behind it.
  */
 const HEAD_OF_QUEUE_MS_MAX = 1000;
-/** The number of calls for which speculation on a key is turned off. With speculation, a transaction function runs on the predicted result of a commit that is still in flight. That fails if the function reads the key's revision, which isn't known yet. The next functions probably read the revision too, hence the pause. */
+/**
+ * The number of calls for which speculation on a key is turned off. With speculation, a transaction function
+ * runs on the predicted result of a commit that is still in flight. That fails if the function reads the
+ * key's revision, which isn't known yet. The next functions probably read the revision too, hence the pause.
+ */
 const SPECULATION_PAUSE_CALLS = 32;
 
 /** The attempts of one call of `transact`. */
 export class TransactionAttempts<T> {
-  /** Lets this call make competing calls wait if it keeps losing conflicts. `undefined` if the transaction is too large for the extra operations that a reservation needs. */
+  /**
+   * Lets this call make competing calls wait if it keeps losing conflicts. `undefined` if the transaction is
+   * too large for the extra operations that a reservation needs.
+   */
   #reservation: Reservation | undefined = new Reservation();
   #attemptCount = 0;
   #conflictCount = 0;
@@ -134,7 +141,8 @@ export class TransactionAttempts<T> {
       this.#speculation = undefined;
       const result = await this.#attempt(isLastAttempt);
       if (result !== undefined) return result;
-      // The function ran on a wrongly predicted value. That is no conflict with another client, so the call neither backs off nor loses its position in the queue.
+      // The function ran on a wrongly predicted value. That is no conflict with another client, so the call
+      // neither backs off nor loses its position in the queue.
       const { queueKey, keyValue, wasRevisionNeeded } = this.#speculation!;
       keyQueues.pausePipelining(queueKey, wasRevisionNeeded ? SPECULATION_PAUSE_CALLS : 1);
       if (signal?.aborted === true) throw cancelledError(signal);
@@ -184,7 +192,8 @@ export class TransactionAttempts<T> {
       if (!(error instanceof QuorateError) || error.outcome === "unknown") throw error;
       if (isTemporary(error)) return this.#toFailedAttempt(error);
       if (mayBeDueToLease(error) && this.#usedTtlSeconds !== undefined && !this.#hasRetriedWithNewLeases) {
-        // Keys with the same TTL share a lease, and that lease may be gone. So retry once with new leases. If that doesn't help, the cause is one of the caller's keys or leases.
+        // Keys with the same TTL share a lease, and that lease may be gone. So retry once with new leases. If
+        // that doesn't help, the cause is one of the caller's keys or leases.
         this.#hasRetriedWithNewLeases = true;
         for (const seconds of this.#usedTtlSeconds) this.dependencies.expiring.forget(seconds);
         return this.#toFailedAttempt(error);
@@ -195,7 +204,11 @@ export class TransactionAttempts<T> {
     }
   }
 
-  /** Checks that the predicted value on which the function ran was correct. A commit normally checks that, so this method is for calls that end without a write. The success of the preceding write is not enough, because another client may have changed the key again before this call began. */
+  /**
+   * Checks that the predicted value on which the function ran was correct. A commit normally checks that, so
+   * this method is for calls that end without a write. The success of the preceding write is not enough,
+   * because another client may have changed the key again before this call began.
+   */
   async #isSpeculationValid(scope: TransactionScope): Promise<boolean> {
     const speculation = this.#speculation;
     if (speculation === undefined) return true;
@@ -296,7 +309,9 @@ export class TransactionAttempts<T> {
     const rangeIds = { read: toRangeIds(readRanges), changed: toRangeIds(changedRanges) };
     const speculation = this.#speculation;
     const isPipelined =
-      speculation !== undefined && rangeIds.changed.length === 1 && rangeIds.changed[0] === speculation.queueKey;
+      speculation !== undefined &&
+      rangeIds.changed.length === 1 &&
+      rangeIds.changed[0] === speculation.queueKey;
     if (speculation !== undefined && !isPipelined && !(await this.#confirmSpeculation(scope, speculation)))
       return undefined;
     const othersWentFirst = !isPipelined && (await this.options.ticket.waitToWrite(rangeIds.changed));
@@ -309,7 +324,8 @@ export class TransactionAttempts<T> {
       );
     if (isLastAttempt) this.#reservation = undefined;
     const stopCommitTimer = contention.timeCommit();
-    const outcome = (await this.#tryGroupCommit(scope)) ?? (await this.#commit(scope, rangeIds, changedRanges));
+    const outcome =
+      (await this.#tryGroupCommit(scope)) ?? (await this.#commit(scope, rangeIds, changedRanges));
     const commitMs = stopCommitTimer();
     const header = headerIfApplied(outcome);
     if (header !== undefined) {
@@ -323,7 +339,8 @@ export class TransactionAttempts<T> {
     for (const key of rangeIds.changed) this.dependencies.keyQueues.pausePipelining(key, 1);
     const reservationWaitMs = this.#reservation?.onConflict(outcome.result) ?? 0;
     if (reservationWaitMs > 0) contention.isLow = false;
-    // If the function read nothing, the failed condition is one that was added with `assume`. A backoff doesn't help with that.
+    // If the function read nothing, the failed condition is one that was added with `assume`. A backoff
+    // doesn't help with that.
     const skipsBackoff = othersWentFirst || readRanges.length === 0 || this.#reservation?.isHeld === true;
     const pauseMs = Math.max(reservationWaitMs, skipsBackoff ? 0 : this.#backoffAfterConflict(commitMs));
     return { kind: "conflict", pauseMs, keys: scope.keysRead };

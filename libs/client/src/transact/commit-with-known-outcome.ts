@@ -71,7 +71,11 @@ export type Decision =
 export interface CommitOptions extends Pick<CallOptions, "signal"> {
   /** The number of this attempt within its operation, counted from 1. See `stepOptions`. Default: 1. */
   readonly attempts?: number;
-  /** How many milliseconds to spend on finding the outcome of a transaction whose response was lost. Default: 20,000. The search relies on a commit marker, a key that expires after a minute. After that, the outcome stays unknown, but the transaction can't take effect any more. */
+  /**
+   * How many milliseconds to spend on finding the outcome of a transaction whose response was lost. Default:
+   * 20,000. The search relies on a commit marker, a key that expires after a minute. After that, the outcome
+   * stays unknown, but the transaction can't take effect any more.
+   */
   readonly resolveTimeoutMs?: number | undefined;
   /**
    * Called if the response is lost. Returns the signal that cancels the search for the outcome. Default: the
@@ -157,7 +161,8 @@ async function switchMarkerPrefix(
     if (prefix === marker.prefix) throw denial;
     return markers.moveTo(prefix);
   }
-  // Escape the prefix for the shell command in the message. The prefix contains the URI-encoded user name, and URI encoding leaves some characters that a shell would interpret.
+  // Escape the prefix for the shell command in the message. The prefix contains the URI-encoded user name,
+  // and URI encoding leaves some characters that a shell would interpret.
   const ownPrefix = markers.prefixes[0].replace(/['()*!]/g, "\\$&");
   const message = `${denial.message}: this call also needs to read and write keys of the library. Run: quorate role grant-permission ROLE readwrite ${ownPrefix} --prefix`;
   throw new AccessError(denial.reason, denial.code, message);

@@ -6,7 +6,9 @@ const COMMIT_DURATION_GROWTH_MAX = 2;
 /**
  * Estimates the contention from one client's commits, so that a call backs off only as far as necessary.
  *
- * A backoff lasts as long as many commits, because a hot key may have a hundred writers. But two writers of a quiet key can conflict too, above all when their commits arrive together after a leader election. So neither one conflict nor one slow commit proves that the cluster is busy.
+ * A backoff lasts as long as many commits, because a hot key may have a hundred writers. But two writers of a
+ * quiet key can conflict too, above all when their commits arrive together after a leader election. So
+ * neither one conflict nor one slow commit proves that the cluster is busy.
  */
 export class Contention {
   /**

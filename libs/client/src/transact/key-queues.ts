@@ -20,7 +20,10 @@ interface KeyQueue {
   readonly waiters: Set<KeyWaiter>;
   /** The time of the last write. */
   lastWriteAt: number;
-  /** The pipelining window: how many commits may be in flight behind the first commit. Each successful commit widens the window by one. So a failure never wastes more commits than have succeeded before. */
+  /**
+   * The pipelining window: how many commits may be in flight behind the first commit. Each successful commit
+   * widens the window by one. So a failure never wastes more commits than have succeeded before.
+   */
   window: number;
 }
 
@@ -29,7 +32,10 @@ const PIPELINING_WINDOW_MAX = 128;
 /**
  * Per-key queues in which the transactions of one client wait for a key that they all want to change.
  *
- * The queues only avoid wasted attempts. Correctness doesn't depend on them, because the cluster still checks what each call has read. So a call may always proceed out of order. A call joins all its queues at once, so two calls never deadlock. A call that waits to read may also proceed when all calls before it have sent their commits: see `speculative-read.ts`.
+ * The queues only avoid wasted attempts. Correctness doesn't depend on them, because the cluster still checks
+ * what each call has read. So a call may always proceed out of order. A call joins all its queues at once, so
+ * two calls never deadlock. A call that waits to read may also proceed when all calls before it have sent
+ * their commits: see `speculative-read.ts`.
  */
 export class KeyQueues {
   readonly #queues = new Map<string, KeyQueue>();
@@ -107,7 +113,10 @@ export class KeyQueues {
     else this.advance(key);
   }
 
-  /** Removes from a key's queue all calls that only wait to read, and wakes them. Otherwise readers would stay queued long after the last write. */
+  /**
+   * Removes from a key's queue all calls that only wait to read, and wakes them. Otherwise readers would stay
+   * queued long after the last write.
+   */
   dismissReaders(key: string): void {
     for (const waiter of [...(this.#queues.get(key)?.waiters ?? [])].reverse()) {
       if (!waiter.isReader) continue;

@@ -13,7 +13,10 @@ import { untilAborted } from "../calls/abort";
  */
 export interface Marker {
   readonly key: string;
-  /** The prefix of the marker's key. Reservations (keys that make competing transactions wait) are stored under the same prefix. */
+  /**
+   * The prefix of the marker's key. Reservations (keys that make competing transactions wait) are stored
+   * under the same prefix.
+   */
   readonly prefix: string;
   readonly lease: bigint;
   /** A revision at which the marker didn't exist yet. */
@@ -22,7 +25,10 @@ export interface Marker {
   revision: number;
 }
 
-/** The fallback key prefix of commit markers. It is used if the client has no user, or if the user may not write under its own prefix. */
+/**
+ * The fallback key prefix of commit markers. It is used if the client has no user, or if the user may not
+ * write under its own prefix.
+ */
 export const SHARED_PREFIX = "quorate/transactions/";
 /**
  * The TTL of the lease of commit markers. A lease with markers is never renewed, so the markers are deleted
@@ -90,7 +96,10 @@ export class Markers {
     private readonly inBackground: (task: () => Promise<void>) => Promise<void> = (task) => task(),
   ) {}
 
-  /** A revision that the store had at most 20 s ago. It is recorded with the markers' lease, which is used only for the first 20 s of its TTL. `undefined` if there is no usable lease. */
+  /**
+   * A revision that the store had at most 20 s ago. It is recorded with the markers' lease, which is used
+   * only for the first 20 s of its TTL. `undefined` if there is no usable lease.
+   */
   get recentRevision(): number | undefined {
     return this.#leaseUsableForMs < 0 ? undefined : this.#lease!.revision;
   }
@@ -124,7 +133,10 @@ export class Markers {
     this.#usesSharedPrefix = prefix === SHARED_PREFIX;
   }
 
-  /** Returns whether the user may read and write keys under `prefix`. The check sends a transaction with a put. That put never runs, because the transaction's condition is always false. */
+  /**
+   * Returns whether the user may read and write keys under `prefix`. The check sends a transaction with a
+   * put. That put never runs, because the transaction's condition is always false.
+   */
   async mayUse(prefix: string, options: CallOptions): Promise<boolean> {
     const key = `${prefix}0/0`;
     const probe = this.client()

@@ -19,9 +19,13 @@ export interface ReservationKeys {
 }
 
 /**
- * Prevents starvation: a call that keeps losing conflicts reserves its keys for one attempt. Competing calls then wait, in all clients of the same user. Without reservations, a slow transaction function would never win against fast functions.
+ * Prevents starvation: a call that keeps losing conflicts reserves its keys for one attempt. Competing calls
+ * then wait, in all clients of the same user. Without reservations, a slow transaction function would never
+ * win against fast functions.
  *
- * A reservation is a key that holds a number of milliseconds. A commit that finds a new reservation fails, and its call waits that long. After that the call ignores the reservation, so a client that dies with a reservation blocks nobody.
+ * A reservation is a key that holds a number of milliseconds. A commit that finds a new reservation fails,
+ * and its call waits that long. After that the call ignores the reservation, so a client that dies with a
+ * reservation blocks nobody.
  */
 export class Reservation {
   /** Whether this call has reserved its keys for the next attempt. */
@@ -93,7 +97,10 @@ export class Reservation {
   }
 }
 
-/** Returns the keys that hold the reservations of the given keys. A reservation is named by the hash of its key, to hide the key's name: a user may be able to read the reservation but not the key. */
+/**
+ * Returns the keys that hold the reservations of the given keys. A reservation is named by the hash of its
+ * key, to hide the key's name: a user may be able to read the reservation but not the key.
+ */
 function reservationKeysFor(keys: readonly string[], prefix: string): string[] {
   return [...new Set(keys)].slice(0, RESERVED_KEYS_MAX).map((key) => {
     return `${prefix}reserved/${createHash("sha256").update(key, "latin1").digest("hex").slice(0, 16)}`;

@@ -1,9 +1,14 @@
 /**
- * Group commit for a work queue: calls that add or finish jobs at the same moment share one transaction. Each such call is a *part* of the transaction. The parts share one revision and one commit marker (the key that shows the outcome if the response is lost).
+ * Group commit for a work queue: calls that add or finish jobs at the same moment share one transaction. Each
+ * such call is a *part* of the transaction. The parts share one revision and one commit marker (the key that
+ * shows the outcome if the response is lost).
  *
- * The shared transaction has the conditions and the writes of all its parts. So it takes effect as a whole or not at all, and its marker tells the outcome of each part. If a condition fails, or the cluster refuses the transaction, each part is committed alone and gets its own response.
+ * The shared transaction has the conditions and the writes of all its parts. So it takes effect as a whole or
+ * not at all, and its marker tells the outcome of each part. If a condition fails, or the cluster refuses the
+ * transaction, each part is committed alone and gets its own response.
  *
- * A part depends only on keys that it writes, and no two parts write the same key. So the result is the same as if the parts ran one after the other.
+ * A part depends only on keys that it writes, and no two parts write the same key. So the result is the same
+ * as if the parts ran one after the other.
  */
 import { systemScheduler, type Scheduler } from "@quorate/base";
 import type { ClientSpans } from "../calls/client-spans";
@@ -111,21 +116,29 @@ export class SharedCommits {
     try {
       if (parts.length > 1) {
         using aborts = new SharedAborts(parts);
-        const plan = { conditions: parts.flatMap((part) => part.plan.conditions), then: writeOperations, otherwise: [] };
+        const plan = {
+          conditions: parts.flatMap((part) => part.plan.conditions),
+          then: writeOperations,
+          otherwise: [],
+        };
         outcome = await commitWithKnownOutcome(plan, aborts.options, this.dependencies);
       }
     } catch (error) {
-      if (isOversized(error)) this.#writesMax = Math.min(this.#writesMax, Math.floor(writeOperations.length / 2));
+      if (isOversized(error))
+        this.#writesMax = Math.min(this.#writesMax, Math.floor(writeOperations.length / 2));
       const mayBeCausedByOnePart = hasHadNoEffect(error) && !isTemporary(error);
       if (!mayBeCausedByOnePart) for (const { reject } of parts) reject(errorForOtherParts(error, parts));
     }
-    const isApplied =
-      outcome?.kind === "answered" ? outcome.result.succeeded : outcome?.kind === "applied";
+    const isApplied = outcome?.kind === "answered" ? outcome.result.succeeded : outcome?.kind === "applied";
     for (const { resolve } of parts) resolve(isApplied ? outcome : undefined);
   }
 }
 
-/** Combines the abort signals of the calls (the parts) in a group commit. The first abort cancels the shared request, because only cancelling shows whether the request was already sent. If it was sent, the search for its outcome continues as long as any part is still waiting. */
+/**
+ * Combines the abort signals of the calls (the parts) in a group commit. The first abort cancels the shared
+ * request, because only cancelling shows whether the request was already sent. If it was sent, the search for
+ * its outcome continues as long as any part is still waiting.
+ */
 class SharedAborts implements Disposable {
   readonly #firstAbortController = new AbortController();
   readonly #allAbortedController = new AbortController();

@@ -1,9 +1,15 @@
 /**
  * Pipelines the commits on a hot key, so that calls don't wait for each other's responses.
  *
- * Without pipelining, each call waits for the preceding call's response, reads the key and commits. That takes two round trips, during which no other call can change the key. But the client knows what the preceding call writes. So the next function runs at once on that predicted value (a *speculative read*), and its commit follows right behind.
+ * Without pipelining, each call waits for the preceding call's response, reads the key and commits. That
+ * takes two round trips, during which no other call can change the key. But the client knows what the
+ * preceding call writes. So the next function runs at once on that predicted value (a *speculative read*),
+ * and its commit follows right behind.
  *
- * The revision of the preceding write isn't known yet, so the commit can't compare it. The commit compares two other things. The preceding call's commit marker (a key written in the same transaction) proves that the write has happened. The key's version and create revision prove that no other write has followed. If the preceding write fails or is overtaken, these conditions fail, and the function runs again.
+ * The revision of the preceding write isn't known yet, so the commit can't compare it. The commit compares
+ * two other things. The preceding call's commit marker (a key written in the same transaction) proves that
+ * the write has happened. The key's version and create revision prove that no other write has followed. If
+ * the preceding write fails or is overtaken, these conditions fail, and the function runs again.
  */
 import { copyBytes } from "@quorate/base";
 import { untilAborted } from "../calls/abort";
@@ -63,7 +69,10 @@ export class SpeculativeRead {
    * got 0, and must run again.
    */
   wasRevisionNeeded = false;
-  /** The write's revision as read from the store. Set only if the write's own call ended without learning its outcome. */
+  /**
+   * The write's revision as read from the store. Set only if the write's own call ended without learning its
+   * outcome.
+   */
   readBackRevision: number | undefined;
 
   /**

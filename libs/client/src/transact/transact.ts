@@ -58,7 +58,10 @@ const KEYS_IN_ERROR_MAX = 3;
 /**
  * Calls `run`, and commits its writes if all that it has read is unchanged. Otherwise `run` is called again.
  *
- * The writes take effect once and at one revision, or not at all. That also holds if responses are lost: see commit-with-known-outcome.ts. Calls of one client that contend for a key are queued (key-queues.ts), and each runs on the result of the one before (speculative-read.ts). Calls of different clients back off. A call that keeps losing makes the others wait (reservation.ts).
+ * The writes take effect once and at one revision, or not at all. That also holds if responses are lost: see
+ * commit-with-known-outcome.ts. Calls of one client that contend for a key are queued (key-queues.ts), and
+ * each runs on the result of the one before (speculative-read.ts). Calls of different clients back off. A
+ * call that keeps losing makes the others wait (reservation.ts).
  */
 export async function transact<T>(
   run: TransactionFunction<T>,

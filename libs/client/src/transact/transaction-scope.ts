@@ -39,7 +39,10 @@ export const checkTxDeleteOptions = rejectOptions("tx.delete", TXN_PART_ADVICE);
  * returned.
  */
 export interface Transaction {
-  /** Reads one key. All reads of an attempt see the state at one revision, plus the function's own earlier writes. If the function itself wrote the key, the result's revisions and version are 0. */
+  /**
+   * Reads one key. All reads of an attempt see the state at one revision, plus the function's own earlier
+   * writes. If the function itself wrote the key, the result's revisions and version are 0.
+   */
   get(key: Bytes): Promise<KeyValue | undefined>;
   /**
    * Reads a range of keys, in key order. A string means exactly this key. If another client creates a key in
@@ -49,7 +52,10 @@ export interface Transaction {
    *   conflict. Default: no limit.
    */
   range(range: Bytes | KeyRange, options?: { readonly limit?: number | undefined }): Promise<KeyValue[]>;
-  /** Buffers a put, which is committed after the function has returned. If the function has read the key, the key keeps its TTL or its lease, unless the options say otherwise. */
+  /**
+   * Buffers a put, which is committed after the function has returned. If the function has read the key, the
+   * key keeps its TTL or its lease, unless the options say otherwise.
+   */
   put(key: Bytes, value: Bytes, options?: TransactionPutOptions): void;
   /** Buffers a delete, which is committed after the function has returned. */
   delete(key: Bytes): void;
@@ -81,7 +87,11 @@ export interface KeyHome {
   readonly keys: KeySpace;
 }
 
-/** The read set and the buffered writes of one attempt of a transaction. All keys include their namespace prefix, so one transaction can span several namespaces. Each namespace gets its own view of the transaction from {@link in}. */
+/**
+ * The read set and the buffered writes of one attempt of a transaction. All keys include their namespace
+ * prefix, so one transaction can span several namespaces. Each namespace gets its own view of the transaction
+ * from {@link in}.
+ */
 export class TransactionScope implements Transaction {
   /** The header of the first read. All reads of the transaction use this header's revision. */
   header: ResponseHeader | undefined;
@@ -99,7 +109,10 @@ export class TransactionScope implements Transaction {
   #firstRead: Promise<RangeResult> | undefined;
   /** The result of each read key, by the key as a binary string. */
   readonly #readSet = new Map<string, KeyValue | undefined>();
-  /** The ranges that were read. `seen` is the part of the `requested` range that the function got. It is shorter if a limit cut off the result. */
+  /**
+   * The ranges that were read. `seen` is the part of the `requested` range that the function got. It is
+   * shorter if a limit cut off the result.
+   */
   readonly #readRanges: { readonly requested: KeyRange; readonly seen: KeyRange }[] = [];
   readonly #writes = new Map<string, BufferedWrite>();
   /** The conditions that the library expects to hold, and so adds to the commit without a read. */
@@ -117,7 +130,10 @@ export class TransactionScope implements Transaction {
   in(keySpace: KeySpace): Transaction {
     if (keySpace.prefix.length === 0) return this;
     this.#views ??= new Map();
-    return this.#views.getOrInsertComputed(binaryString(keySpace.prefix), () => new NamespaceView(this, keySpace));
+    return this.#views.getOrInsertComputed(
+      binaryString(keySpace.prefix),
+      () => new NamespaceView(this, keySpace),
+    );
   }
 
   get hasPendingSteps(): boolean {
@@ -220,7 +236,8 @@ export class TransactionScope implements Transaction {
       if (expiry?.keepTtl !== true) return;
       const lease = (await this.#readStored(binaryKey, after!.key))?.lease ?? 0n;
       if (lease === 0n) return;
-      // Keep the lease with `ignoreLease`. A put that gives the lease id would need permission to write all keys of that lease.
+      // Keep the lease with `ignoreLease`. A put that gives the lease id would need permission to write all
+      // keys of that lease.
       const putOperation = operation.put(after!.key, after!.value, { ignoreLease: true });
       this.#writes.set(binaryKey, {
         ...createPut(after!.key, after!.value, { lease }),
@@ -355,13 +372,19 @@ export class TransactionScope implements Transaction {
     return this.writesIf([...keyConditions, ...rangeConditions]);
   }
 
-  /** Returns the transaction that applies the buffered writes if `conditions` and all assumed conditions hold. */
+  /**
+   * Returns the transaction that applies the buffered writes if `conditions` and all assumed conditions hold.
+   */
   writesIf(conditions: readonly Condition[]): TransactionPlan {
     const writeOperations = [...this.#writes.values()].map((write) => withAbsoluteKey(write.operation));
     const assumedConditions = this.#assumptions.flatMap((assumption) =>
       typeof assumption === "function" ? assumption() : assumption,
     );
-    return { conditions: [...assumedConditions, ...conditions].map(withAbsoluteKey), then: writeOperations, otherwise: [] };
+    return {
+      conditions: [...assumedConditions, ...conditions].map(withAbsoluteKey),
+      then: writeOperations,
+      otherwise: [],
+    };
   }
 
   #write(key: Uint8Array, write: BufferedWrite): void {
@@ -427,10 +450,17 @@ class NamespaceView implements Transaction {
     return this.keys.request({ key: toBytes(key, "key") }).key;
   }
 
-  /** Removes the prefix from a key-value's key. The getters are copied without being called. The key-value may be a prediction whose revision isn't known yet, and reading that revision would make the function run again. */
+  /**
+   * Removes the prefix from a key-value's key. The getters are copied without being called. The key-value may
+   * be a prediction whose revision isn't known yet, and reading that revision would make the function run
+   * again.
+   */
   #stripPrefix(keyValue: KeyValue): KeyValue {
     const propertyDescriptors = Object.getOwnPropertyDescriptors(keyValue);
-    const keyDescriptor = { ...propertyDescriptors.key, value: keyValue.key.subarray(this.keys.prefix.length) };
+    const keyDescriptor = {
+      ...propertyDescriptors.key,
+      value: keyValue.key.subarray(this.keys.prefix.length),
+    };
     return Object.create(KeyValue.prototype, { ...propertyDescriptors, key: keyDescriptor }) as KeyValue;
   }
 }
@@ -487,7 +517,10 @@ export function trackStep<T>(tx: Transaction, step: () => Promise<T>): Promise<T
   return scopeOf(tx)?.trackStep(step) ?? step();
 }
 
-/** Adds a condition to the commit of a `transact` transaction. The caller expects the condition to be true, and saves the round trip of reading the key first. */
+/**
+ * Adds a condition to the commit of a `transact` transaction. The caller expects the condition to be true,
+ * and saves the round trip of reading the key first.
+ */
 export function assume(tx: Transaction, condition: Assumption): void {
   if (tx instanceof TransactionScope) return tx.assume(condition);
   if (!(tx instanceof NamespaceView)) throw new TypeError("A condition must never be dropped");

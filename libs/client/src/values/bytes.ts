@@ -10,8 +10,8 @@ export type Bytes = string | Uint8Array;
  * single bytes.
  *
  * @param argumentName Names the argument in errors.
- * @throws {QuorateError} INVALID_ARGUMENT: `value` has another type. Without this check it would be stored as an empty
- *   value.
+ * @throws {QuorateError} INVALID_ARGUMENT: `value` has another type. Without this check it would be stored as
+ *   an empty value.
  */
 export function toBytes(value: Bytes, argumentName = "value"): Uint8Array {
   if (typeof value === "string") {

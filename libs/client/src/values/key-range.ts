@@ -20,8 +20,8 @@ const UNBOUNDED_KEY = new Uint8Array([0]);
  * Validates and copies the range argument of a call. A string or bytes stand for exactly this key, as in
  * `get`.
  *
- * @throws {QuorateError} INVALID_ARGUMENT: the argument is no range, or is a string that looks like a prefix or a
- *   wildcard.
+ * @throws {QuorateError} INVALID_ARGUMENT: the argument is no range, or is a string that looks like a prefix
+ *   or a wildcard.
  */
 export function toKeyRange(range: Bytes | KeyRange): KeyRange {
   if (typeof range === "string" && /(?:^|[/*>])$/.test(range)) throw looksLikePrefixError(range);
@@ -44,7 +44,10 @@ export function looksLikePrefixError(key: string): QuorateError {
   );
 }
 
-/** The start of a range that was built from an empty prefix or an empty start. Its bytes equal the start of `everyKey()`, but it is a separate object. So `toExplicitRange` can recognize and reject such a range. */
+/**
+ * The start of a range that was built from an empty prefix or an empty start. Its bytes equal the start of
+ * `everyKey()`, but it is a separate object. So `toExplicitRange` can recognize and reject such a range.
+ */
 const EMPTY_START = Uint8Array.of(0);
 
 /**

@@ -12,7 +12,11 @@ import {
 import { KeyValue } from "./key-value";
 import { withJson } from "../json";
 
-/** The header of a response. `memberId` is the id under which the gateway answers: that of its own member, or else of the leader. Another member may have served the request. A transaction's nested results have headers too, in which all fields but the revision are 0. */
+/**
+ * The header of a response. `memberId` is the id under which the gateway answers: that of its own member, or
+ * else of the leader. Another member may have served the request. A transaction's nested results have headers
+ * too, in which all fields but the revision are 0.
+ */
 export interface ResponseHeader {
   readonly clusterId: bigint;
   readonly memberId: bigint;
@@ -90,7 +94,10 @@ export interface MemberStatus {
    * are none.
    */
   readonly directPeers?: readonly string[];
-  /** The state of the witness as this voter knows it, such as "open" or "claimed". The witness is an external object that breaks a tie between two halves of the voters. `undefined` if the cluster has no witness. */
+  /**
+   * The state of the witness as this voter knows it, such as "open" or "claimed". The witness is an external
+   * object that breaks a tie between two halves of the voters. `undefined` if the cluster has no witness.
+   */
   readonly witness?: string;
 }
 
@@ -136,7 +143,8 @@ export interface LeaseTimeToLive {
   readonly keys: readonly Uint8Array[];
 }
 
-// The functions below convert protobuf responses into the client's results. They copy the bytes that they keep, because decoded messages are views into the transport's buffers.
+// The functions below convert protobuf responses into the client's results. They copy the bytes that they
+// keep, because decoded messages are views into the transport's buffers.
 export function putResult(response: etcdserverpb.PutResponse.$Properties): PutResult {
   return {
     ...headerFields(response),

@@ -20,7 +20,10 @@ export interface WatchPorts {
   readonly requests?: Requests | undefined;
   /** Throttles the watch's messages when a fan-out can't keep up. */
   readonly pace?: WatchThrottles | undefined;
-  /** Called when no fan-out has accepted the request to open the stream. The client may then move to another broker. */
+  /**
+   * Called when no fan-out has accepted the request to open the stream. The client may then move to another
+   * broker.
+   */
   readonly unserved?: (() => void) | undefined;
   /**
    * What the client knows about the store's identity and revision. It is used to detect a restore from a
@@ -132,7 +135,8 @@ function connect(ports: WatchPorts, listener: WatchListener): WatchStream {
       openSubject: subjects.api("watch", "create"),
       controlSubject: (source) => subjects.watchStream(source),
       get deliverSubject() {
-        // The subject changes when the client moves to another broker, which makes the stream reopen at once. Reopening is needed because the stream's old fan-out is probably unreachable from the new broker.
+        // The subject changes when the client moves to another broker, which makes the stream reopen at once.
+        // Reopening is needed because the stream's old fan-out is probably unreachable from the new broker.
         const moveSuffix =
           transport instanceof MovingTransport && transport.moves > 0 ? `-${transport.moves}` : "";
         return `${transport.inboxPrefix?.() ?? inboxPrefix}.${inboxToken}${moveSuffix}`;

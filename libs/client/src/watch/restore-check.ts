@@ -68,7 +68,11 @@ export class RestoreCheck {
     private readonly restored: (revision: number) => void,
   ) {}
 
-  /** Records that the store has reached the revision just before a new watcher's start. The caller may have passed a future revision by mistake, so the value is clamped to the last revision that this client has seen. */
+  /**
+   * Records that the store has reached the revision just before a new watcher's start. The caller may have
+   * passed a future revision by mistake, so the value is clamped to the last revision that this client has
+   * seen.
+   */
   recordStartRevision(startRevision: number): void {
     const { last } = this.store;
     if (startRevision === 0 || last === undefined) return;

@@ -19,7 +19,10 @@ const START_WAIT_MS = 200;
  */
 export class StartingWatches {
   readonly #watches = new Set<StartingWatch>();
-  /** An earlier write has taken some watches out of `#watches`, and waits for them. This promise resolves when those watches have a start revision, so that later writes can wait for them too. */
+  /**
+   * An earlier write has taken some watches out of `#watches`, and waits for them. This promise resolves when
+   * those watches have a start revision, so that later writes can wait for them too.
+   */
   #earlierWatchesStarted: Promise<void> | undefined;
 
   constructor(

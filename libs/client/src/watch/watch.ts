@@ -33,7 +33,11 @@ import {
 export type WatchedRanges = Bytes | KeyRange | readonly (Bytes | KeyRange)[];
 
 export const WATCH_OPTIONS = {
-  /** The first revision to watch, such as the revision of a `range` result plus one, or an event's `resumeRevision`. A revision beyond the store's next one is rejected. By default the watch delivers only new events, including those of all later writes of this client. */
+  /**
+   * The first revision to watch, such as the revision of a `range` result plus one, or an event's
+   * `resumeRevision`. A revision beyond the store's next one is rejected. By default the watch delivers only
+   * new events, including those of all later writes of this client.
+   */
   fromRevision: REVISION,
   /** Adds the previous key-value to each event. */
   previous: BOOLEAN,
@@ -78,7 +82,10 @@ export interface WatchEvent extends Traced {
 export class WatchCompactedError extends JsonError {
   override readonly name = "WatchCompactedError";
   readonly code = "compacted";
-  /** Identifies the kind of failure. A read at a compacted revision has the same value in its error's `failure`. */
+  /**
+   * Identifies the kind of failure. A read at a compacted revision has the same value in its error's
+   * `failure`.
+   */
   readonly failure = "compacted";
 
   /**

@@ -18,7 +18,10 @@ export interface Row {
   readonly value: Uint8Array;
 }
 
-/** The maximum depth of a bucket's B+tree. This is enough for 2^48 pages, even if each branch has only two children. */
+/**
+ * The maximum depth of a bucket's B+tree. This is enough for 2^48 pages, even if each branch has only two
+ * children.
+ */
 const DEPTH_MAX = 48;
 /**
  * The default limit for the size of a page. By default etcd accepts requests of up to 1.5 MiB, and a row

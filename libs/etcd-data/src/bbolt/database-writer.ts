@@ -73,9 +73,17 @@ export class DatabaseWriter {
     this.#endBucket();
     const rootPageId = this.#writeRootBucket();
     const freelistPageId = this.#appendPage(emptyPage(PageFlag.FREELIST, this.#pageBytes));
-    const meta = { pageBytes: this.#pageBytes, root: rootPageId, freelist: freelistPageId, highWater: this.#nextPageId };
+    const meta = {
+      pageBytes: this.#pageBytes,
+      root: rootPageId,
+      freelist: freelistPageId,
+      highWater: this.#nextPageId,
+    };
     for (const pageId of [0, 1])
-      this.dependencies.write(pageId * this.#pageBytes, encodeMetaPage(pageId, { ...meta, transaction: pageId }));
+      this.dependencies.write(
+        pageId * this.#pageBytes,
+        encodeMetaPage(pageId, { ...meta, transaction: pageId }),
+      );
     return this.#nextPageId * this.#pageBytes;
   }
 

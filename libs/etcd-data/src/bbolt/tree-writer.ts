@@ -29,7 +29,10 @@ interface TreeLevel {
   writtenPageCount: number;
 }
 
-/** A branch page with fewer elements than this is not split, even if it exceeds the usual page size. bbolt does the same. */
+/**
+ * A branch page with fewer elements than this is not split, even if it exceeds the usual page size. bbolt
+ * does the same.
+ */
 const BRANCH_ELEMENTS_MIN = 4;
 /**
  * The maximum fraction of a leaf page that may stay unused. A leaf is extended with overflow pages until it

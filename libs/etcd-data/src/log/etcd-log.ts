@@ -73,7 +73,11 @@ export interface LogBookmark {
   /** The commit index when the bookmark was created. */
   readonly commit: number;
   readonly snapshots: readonly EtcdEntryId[];
-  /** The Base64 records of the membership entries and etcd 2 requests that lie between `outlineAfter` and `index`. A reader that resumes at the bookmark skips that part of the WAL, but `EtcdLog.outline` must still return these entries. */
+  /**
+   * The Base64 records of the membership entries and etcd 2 requests that lie between `outlineAfter` and
+   * `index`. A reader that resumes at the bookmark skips that part of the WAL, but `EtcdLog.outline` must
+   * still return these entries.
+   */
   readonly outline: readonly string[];
   /** The field `outline` covers only entries after this index. */
   readonly outlineAfter: number;
@@ -91,7 +95,10 @@ export interface BookmarkRequest {
    * first applies. The resume point never lies before the first entry that was read.
    */
   readonly margin: { readonly entries: number; readonly bytes: number };
-  /** The bookmark keeps a copy of the membership entries and etcd 2 requests after this index. Give the lowest index that will later be passed to `EtcdLog.outline`. */
+  /**
+   * The bookmark keeps a copy of the membership entries and etcd 2 requests after this index. Give the lowest
+   * index that will later be passed to `EtcdLog.outline`.
+   */
   readonly outlineAfter: number;
 }
 
@@ -134,7 +141,10 @@ export class EtcdLog {
   readonly clusterId: bigint;
   /** The last committed index that the member knew. */
   readonly commit: number;
-  /** The term and index of each snapshot that is recorded in the WAL, in order. If a snapshot file has no such record, the file is incomplete. */
+  /**
+   * The term and index of each snapshot that is recorded in the WAL, in order. If a snapshot file has no such
+   * record, the file is incomplete.
+   */
   readonly snapshots: readonly EtcdEntryId[];
   /** All entries that were read, with consecutive indexes. */
   readonly #entries: readonly LocatedEntry[];
@@ -316,7 +326,10 @@ function readWalFiles(files: readonly EtcdLogFile[], resumePoint: LogBookmark | 
   let checksum = resumePoint?.checksum;
   for (const [fileIndex, { name, read }] of files.entries()) {
     const previousFile = files[fileIndex - 1];
-    if (previousFile !== undefined && parseFileSequenceNumber(name) !== parseFileSequenceNumber(previousFile.name) + 1)
+    if (
+      previousFile !== undefined &&
+      parseFileSequenceNumber(name) !== parseFileSequenceNumber(previousFile.name) + 1
+    )
       throw new CorruptLogError(name, "the file before it is missing");
     const isLastFile = fileIndex === files.length - 1;
     const startOffset = fileIndex === 0 ? (resumePoint?.frame ?? 0) : 0;

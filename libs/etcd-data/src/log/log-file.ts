@@ -3,13 +3,16 @@ import { etcdlog } from "../../gen/log";
 import { CorruptLogError } from "../file/errors";
 
 /**
- * A file of etcd's log (WAL) is a sequence of frames. Zeros follow the last frame, because etcd preallocates the whole file. A frame has three parts:
+ * A file of etcd's log (WAL) is a sequence of frames. Zeros follow the last frame, because etcd preallocates
+ * the whole file. A frame has three parts:
  *
- * - length: 8 bytes, little endian. Bits 0 to 55 hold the length of the record. If the highest bit is set, bits 56 to 58 hold the length of the padding.
+ * - length: 8 bytes, little endian. Bits 0 to 55 hold the length of the record. If the highest bit is set,
+ *   bits 56 to 58 hold the length of the padding.
  * - record: a walpb.Record, with type, checksum and data.
  * - padding: fills the frame up to a multiple of 8 bytes.
  *
- * The checksum is a CRC-32C over the data of all records since the first file. Each file begins with a record that repeats the last checksum of the file before it.
+ * The checksum is a CRC-32C over the data of all records since the first file. Each file begins with a record
+ * that repeats the last checksum of the file before it.
  */
 
 export type LogRecordKind = "metadata" | "entry" | "state" | "checksum" | "snapshot";
@@ -51,7 +54,10 @@ export interface LogFileOptions {
    * checksum is accepted without a check.
    */
   readonly checksum: number | undefined;
-  /** The file offset at which the bytes to read begin. It must be the start of a frame. Default: 0. With another offset, `checksum` must be the running checksum before that frame. */
+  /**
+   * The file offset at which the bytes to read begin. It must be the start of a frame. Default: 0. With
+   * another offset, `checksum` must be the running checksum before that frame.
+   */
   readonly start?: number;
 }
 
@@ -142,10 +148,17 @@ function tryDecodeRecord(
  */
 function hasZeroedSector(
   file: Uint8Array,
-  { from, to, offset: fileStartOffset }: { readonly from: number; readonly to: number; readonly offset: number },
+  {
+    from,
+    to,
+    offset: fileStartOffset,
+  }: { readonly from: number; readonly to: number; readonly offset: number },
 ): boolean {
   for (let sectorStart = from; sectorStart < to;) {
-    const sectorEnd = Math.min(to, sectorStart - ((fileStartOffset + sectorStart) % SECTOR_BYTES) + SECTOR_BYTES);
+    const sectorEnd = Math.min(
+      to,
+      sectorStart - ((fileStartOffset + sectorStart) % SECTOR_BYTES) + SECTOR_BYTES,
+    );
     if (file.subarray(sectorStart, sectorEnd).every((byte) => byte === 0)) return true;
     sectorStart = sectorEnd;
   }

@@ -33,7 +33,11 @@ export class LogWriter {
   encodeFrame(kind: LogRecordKind, data: Uint8Array): Uint8Array {
     this.#runningChecksum = crc32c(data, this.#runningChecksum);
     const dataFields: MessageField[] = data.length > 0 ? [[3, data]] : [];
-    const record = encodeFields([1, LOG_RECORD_KINDS.indexOf(kind)], [2, this.#runningChecksum], ...dataFields);
+    const record = encodeFields(
+      [1, LOG_RECORD_KINDS.indexOf(kind)],
+      [2, this.#runningChecksum],
+      ...dataFields,
+    );
     const paddingBytes = (8 - (record.length % 8)) % 8;
     const frame = new Uint8Array(FRAME_LENGTH_BYTES + record.length + paddingBytes);
     new DataView(frame.buffer).setUint32(0, record.length, true);

@@ -36,7 +36,10 @@ export interface V2Request {
   readonly prevIndex: number;
   readonly prevExists: boolean | undefined;
   readonly expiresAt: number | undefined;
-  /** The leader's clock time. It is used by a SYNC request, which deletes the keys that have expired by this time. */
+  /**
+   * The leader's clock time. It is used by a SYNC request, which deletes the keys that have expired by this
+   * time.
+   */
   readonly time: number;
 }
 
@@ -65,7 +68,11 @@ const CHANGE_KINDS = {
   roleGrantPermission: "role-grant-permission",
   roleRevokePermission: "role-revoke-permission",
 } as const satisfies Partial<Record<keyof etcdlog.Request, string>>;
-/** The methods of the etcd v2 API. They identify a v2 request that isn't wrapped in an `InternalRaftRequest`. Both messages use the same protobuf field: the v2 request for its method string, and the wrapper for a nested message. */
+/**
+ * The methods of the etcd v2 API. They identify a v2 request that isn't wrapped in an `InternalRaftRequest`.
+ * Both messages use the same protobuf field: the v2 request for its method string, and the wrapper for a
+ * nested message.
+ */
 const V2_METHODS: readonly string[] = ["GET", "PUT", "POST", "DELETE", "QGET", "SYNC", "HEAD"];
 
 /**
@@ -84,9 +91,12 @@ export function decodeLoggedRequest(data: Uint8Array): LoggedRequest {
   );
   // A decoded message has own properties only for the fields that were present in the bytes.
   const requestFieldName = Object.keys(request).find((name) => name !== "id" && name !== "header");
-  if (requestFieldName === "v2") return decodeV2Request(V2_METHODS.includes(decodeUtf8(request.v2)) ? data : request.v2);
-  if (requestFieldName === "memberAttributes") return { kind: "member-attributes", data: request.memberAttributes };
-  if (requestFieldName !== undefined && isChangeField(requestFieldName)) return { kind: CHANGE_KINDS[requestFieldName], data: request[requestFieldName] };
+  if (requestFieldName === "v2")
+    return decodeV2Request(V2_METHODS.includes(decodeUtf8(request.v2)) ? data : request.v2);
+  if (requestFieldName === "memberAttributes")
+    return { kind: "member-attributes", data: request.memberAttributes };
+  if (requestFieldName !== undefined && isChangeField(requestFieldName))
+    return { kind: CHANGE_KINDS[requestFieldName], data: request[requestFieldName] };
   const unknownField = requestFieldName === undefined ? request.$unknowns?.[0] : undefined;
   return unknownField
     ? { kind: "unknown", field: Reader.create(unknownField).uint32() >>> 3 }

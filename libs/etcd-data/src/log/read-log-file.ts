@@ -10,7 +10,8 @@ const READ_BLOCK_BYTES = 1024 * 1024;
  */
 export function readLogFile(path: string, offset: number): Uint8Array {
   using file = new InputFile(path);
-  // The buffer has the size of the whole file. That is cheap, because the operating system allocates memory only for the pages that are written.
+  // The buffer has the size of the whole file. That is cheap, because the operating system allocates memory
+  // only for the pages that are written.
   const bytes = new Uint8Array(Math.max(file.size - offset, 0));
   const view = toDataView(bytes);
   let bytesRead = 0;

@@ -31,7 +31,10 @@ export function restoredPosition({ members }: RestoredCluster): EtcdEntryId {
   return { term: 1, index: members.length };
 }
 
-/** Builds the initial WAL file and snapshot file of a restored member. Both files list the cluster's members. etcd does the same in etcdutl/snapshot/v3_snapshot.go. */
+/**
+ * Builds the initial WAL file and snapshot file of a restored member. Both files list the cluster's members.
+ * etcd does the same in etcdutl/snapshot/v3_snapshot.go.
+ */
 export function buildInitialLog(cluster: RestoredCluster): {
   readonly log: NamedFile;
   readonly snapshot: NamedFile;

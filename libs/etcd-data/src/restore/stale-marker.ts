@@ -1,9 +1,16 @@
 /**
- * The text of the stale marker. Quorate writes the marker into etcd's database file when it takes over from etcd. That file lacks every later write. Runbooks suggest using the file as a backup, so the marker warns that it is outdated.
+ * The text of the stale marker. Quorate writes the marker into etcd's database file when it takes over from
+ * etcd. That file lacks every later write. Runbooks suggest using the file as a backup, so the marker warns
+ * that it is outdated.
  *
- * The marker must be part of every copy of the file, and survive etcd's own `etcdutl snapshot restore`. etcd must also still be able to start from the file, for a rollback. So no page that etcd uses is changed: the marker lies at least a mebibyte after the last used page. That gap is enough, because a restore copies the whole file and adds only a few pages. The unused remainder of a meta page can't hold the marker, because every commit clears that remainder.
+ * The marker must be part of every copy of the file, and survive etcd's own `etcdutl snapshot restore`. etcd
+ * must also still be able to start from the file, for a rollback. So no page that etcd uses is changed: the
+ * marker lies at least a mebibyte after the last used page. That gap is enough, because a restore copies the
+ * whole file and adds only a few pages. The unused remainder of a meta page can't hold the marker, because
+ * every commit clears that remainder.
  *
- * If etcd runs on the file again, the marker stays until etcd needs the space. To detect such a run, the marker includes the bbolt transaction and the revision at which it was written.
+ * If etcd runs on the file again, the marker stays until etcd needs the space. To detect such a run, the
+ * marker includes the bbolt transaction and the revision at which it was written.
  */
 import { equalBytes, readUint64, utf8, writeUint64 } from "@quorate/base";
 import type { DatabaseReader } from "../bbolt/database-reader";
@@ -12,7 +19,10 @@ import { EtcdHistory, readEtcdRevisions } from "../rows/etcd-rows";
 
 const MARKER_TEXT = utf8("Quorate has taken over this database. It lacks all writes since.");
 const MEBIBYTE = 1024 * 1024;
-/** The size of the stale marker. It is a multiple of 512, so that the marked file isn't mistaken for a snapshot. A snapshot is recognized by its size: a multiple of 512, plus 32 bytes of SHA-256 digest. */
+/**
+ * The size of the stale marker. It is a multiple of 512, so that the marked file isn't mistaken for a
+ * snapshot. A snapshot is recognized by its size: a multiple of 512, plus 32 bytes of SHA-256 digest.
+ */
 const MARKER_BYTES = 4096;
 
 /**
@@ -40,7 +50,8 @@ export function createStaleMarker(reader: DatabaseReader): {
 }
 
 /**
- * Checks whether an etcd database is outdated because Quorate has taken over from etcd. That is so if the file has a stale marker, and etcd hasn't changed any key since the marker was written.
+ * Checks whether an etcd database is outdated because Quorate has taken over from etcd. That is so if the
+ * file has a stale marker, and etcd hasn't changed any key since the marker was written.
  *
  * @returns `undefined` if there is no marker, or if etcd has changed keys since.
  * @throws {CorruptDatabaseError}

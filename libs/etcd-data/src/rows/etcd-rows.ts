@@ -70,7 +70,8 @@ export function readEtcdRevisions(reader: DatabaseReader): {
     .readAllRows(EtcdBucket.META)
     .find(({ key }) => equalBytes(key, EtcdMeta.SCHEDULED_COMPACTION));
   const compactRevision = (row && parseRevisionKey(row.value)?.main) ?? -1;
-  // The compact revision can be above the last stored change, because a compaction may have deleted that change.
+  // The compact revision can be above the last stored change, because a compaction may have deleted that
+  // change.
   return { revision: Math.max(new EtcdHistory(reader).lastRevision(), compactRevision), compactRevision };
 }
 

@@ -9,7 +9,10 @@ export interface EtcdLease {
   readonly remainingSeconds: bigint;
 }
 
-/** The protobuf tag byte of each field of leasepb.Lease. A tag combines the field number with the wire type (varint). */
+/**
+ * The protobuf tag byte of each field of leasepb.Lease. A tag combines the field number with the wire type
+ * (varint).
+ */
 const LEASE_FIELD_TAGS = { id: 0x08, ttlSeconds: 0x10, remainingSeconds: 0x18 } as const;
 const LEASE_FIELDS = Object.entries(LEASE_FIELD_TAGS) as readonly (readonly [keyof EtcdLease, number])[];
 const VARINT_BYTES_MAX = 10;

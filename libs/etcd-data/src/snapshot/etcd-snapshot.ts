@@ -38,9 +38,11 @@ export interface EtcdSnapshotOptions {
 const PENDING_BYTES_MAX = 1024 * 1024;
 
 /**
- * Converts the RocksDB rows of a member's state to an etcd (bbolt) database. The column families must come in the order `meta` (which has the compact revision), `lease`, `latest`, `history`, `event`.
+ * Converts the RocksDB rows of a member's state to an etcd (bbolt) database. The column families must come in
+ * the order `meta` (which has the compact revision), `lease`, `latest`, `history`, `event`.
  *
- * etcd stores changes in revision order. The changes after the compact revision arrive in that order already. Older versions arrive in key order and without sub revisions, so {@link RetainedVersionWriter} sorts them.
+ * etcd stores changes in revision order. The changes after the compact revision arrive in that order already.
+ * Older versions arrive in key order and without sub revisions, so {@link RetainedVersionWriter} sorts them.
  */
 export class EtcdSnapshot implements AsyncDisposable {
   readonly #writer: DatabaseWriter;
@@ -49,7 +51,10 @@ export class EtcdSnapshot implements AsyncDisposable {
   /** Selects the rows of the column `history` that are still readable at the compact revision. */
   readonly #historyFilter = new RetainedHistoryFilter();
   #stateMachine: StateMachine | undefined;
-  /** The part of the input that is being converted. "values" are the large values up to the compact revision, and "changes" are the events after it. */
+  /**
+   * The part of the input that is being converted. "values" are the large values up to the compact revision,
+   * and "changes" are the events after it.
+   */
   #stage: "meta" | "leases" | "values" | "changes" = "meta";
 
   constructor(

@@ -35,7 +35,8 @@ export function fileHash(
   }
   let hash = crc32c(EtcdBucket.KEY);
   for (const { stored, main, isTombstone, row } of changesUpTo(reader, hashRevision)) {
-    // As in etcd, there is a special case: if no key exists at the hashed revision, all puts that compaction has left are hashed.
+    // As in etcd, there is a special case: if no key exists at the hashed revision, all puts that compaction
+    // has left are hashed.
     const isRetained =
       !isTombstone &&
       (modRevisionByKey.size === 0 || modRevisionByKey.get(binaryString(stored.key)) === main);

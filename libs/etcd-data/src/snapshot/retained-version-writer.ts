@@ -4,11 +4,14 @@ import { revisionKey } from "../rows/revision-key";
 import { VersionSorter, type SortedVersion, type VersionSorterOptions } from "./version-sorter";
 
 /**
- * Writes the key versions that are still readable at the compact revision. They are written in etcd's order: by main revision, with sub revisions assigned in key order. The methods are called in this sequence:
+ * Writes the key versions that are still readable at the compact revision. They are written in etcd's order:
+ * by main revision, with sub revisions assigned in key order. The methods are called in this sequence:
  *
  * `add(version)` for each version, then `addValue(kv)` for each large value, then `end()`.
  *
- * The versions arrive in key order, so this class must sort them by revision. Large values are stored apart from their versions, and arrive afterwards in revision order. So large values need no sorting, and only those of one revision are buffered.
+ * The versions arrive in key order, so this class must sort them by revision. Large values are stored apart
+ * from their versions, and arrive afterwards in revision order. So large values need no sorting, and only
+ * those of one revision are buffered.
  */
 export class RetainedVersionWriter implements AsyncDisposable {
   readonly #sorter: VersionSorter;

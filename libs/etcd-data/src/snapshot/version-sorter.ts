@@ -68,7 +68,8 @@ export class VersionSorter implements AsyncDisposable {
 
   /** Yields all versions in order, in batches. No version may be added afterwards. */
   async *sorted(): AsyncGenerator<readonly SortedVersion[]> {
-    // A large store has hundreds of sorted runs, each with a read buffer. To bound the memory, all these buffers share the budget `runBytesMax`.
+    // A large store has hundreds of sorted runs, each with a read buffer. To bound the memory, all these
+    // buffers share the budget `runBytesMax`.
     const bytesPerRun = Math.floor(this.options.runBytesMax / this.#runs.length);
     const readBufferBytes = Math.max(RUN_BUFFER_BYTES_MIN, Math.min(RUN_BUFFER_BYTES_MAX, bytesPerRun));
     const sortedRuns: SortedRun[] = this.#runs.map((run) => new RunReader(this.#file!, run, readBufferBytes));

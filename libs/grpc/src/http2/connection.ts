@@ -123,7 +123,10 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
    * sending headers.
    */
   #headersTimer: Timer | undefined;
-  /** The number of complete frames when `#headersTimer` was started. The timer restarts only after another frame is complete. */
+  /**
+   * The number of complete frames when `#headersTimer` was started. The timer restarts only after another
+   * frame is complete.
+   */
   #framesAtTimerStart = 0;
   /** True after the final GOAWAY was sent. New streams are then ignored. */
   #isClosing = false;
@@ -515,10 +518,15 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   }
 
   /** Trailers of a request are checked and dropped. */
-  #handleTrailers(stream: Http2Stream, headers: IncomingHttpHeaders | HeaderFault, endsStream: boolean): void {
+  #handleTrailers(
+    stream: Http2Stream,
+    headers: IncomingHttpHeaders | HeaderFault,
+    endsStream: boolean,
+  ): void {
     if (stream.clientHasEnded) return this.#failStream(stream, ErrorCode.STREAM_CLOSED);
     const isMalformed = typeof headers === "string" || (this.#headerDecoder.roles & PSEUDO_HEADER_MASK) !== 0;
-    if (isMalformed || !endsStream || !matchesContentLength(stream, 0, true)) return this.#refuseMalformed(stream);
+    if (isMalformed || !endsStream || !matchesContentLength(stream, 0, true))
+      return this.#refuseMalformed(stream);
     stream.receive(EMPTY_PAYLOAD, true);
   }
 

@@ -49,7 +49,11 @@ const FRAME_FORMATS: readonly FrameFormat[] = [
 ];
 const SETTING_BYTES = 6;
 const PRIORITY_BYTES = 5;
-/** The size limit for the encoded headers of one request, over all their frames. Exceeding this limit closes the connection. The header decoder has a lower limit, which only causes an error response. So most clients with oversized headers keep their connection. */
+/**
+ * The size limit for the encoded headers of one request, over all their frames. Exceeding this limit closes
+ * the connection. The header decoder has a lower limit, which only causes an error response. So most clients
+ * with oversized headers keep their connection.
+ */
 const HEADER_BLOCK_BYTES_MAX = 256 * 1024;
 const EMPTY = Buffer.alloc(0);
 

@@ -54,7 +54,9 @@ export class Http2FrameWriter {
   frame(type: number, flags: number, streamId: number, payload: Uint8Array, onSent?: WriteCallback): void {
     if (!this.#isFlushScheduled) process.nextTick(this.#runScheduledFlush);
     this.#isFlushScheduled = true;
-    // A payload with an `onSent` callback is never copied. The payload may be the last part of a larger buffer, which the callback releases. The socket may still hold earlier parts of that buffer, so the callback must wait for a real socket write.
+    // A payload with an `onSent` callback is never copied. The payload may be the last part of a larger
+    // buffer, which the callback releases. The socket may still hold earlier parts of that buffer, so the
+    // callback must wait for a real socket write.
     const isCopied = payload.length <= COPIED_BYTES_MAX && onSent === undefined;
     const chunk = this.#writeBufferWithSpace(FRAME_HEAD_BYTES + (isCopied ? payload.length : 0));
     writeFrameHead(chunk, this.#usedBytes, payload.length, type, flags, streamId);
@@ -105,7 +107,9 @@ export class Http2FrameWriter {
     const filledPart = chunk.subarray(0, this.#usedBytes);
     this.#writeBuffer = undefined;
     this.#usedBytes = 0;
-    // The buffer comes from a pool. If it is less than half full and the socket has a backlog, its bytes are copied and it is released at once. Otherwise each small write to a slow client would hold a whole pooled buffer.
+    // The buffer comes from a pool. If it is less than half full and the socket has a backlog, its bytes are
+    // copied and it is released at once. Otherwise each small write to a slow client would hold a whole
+    // pooled buffer.
     if (filledPart.length * 2 < CHUNK_BYTES && this.socket.writableLength > 0) {
       this.#write(Buffer.from(filledPart), undefined);
       return this.chunks.release(chunk);

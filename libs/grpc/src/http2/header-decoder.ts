@@ -34,7 +34,10 @@ export class HeaderDecoder {
   readonly #table = new HeaderTable(DYNAMIC_TABLE_BYTES);
   #block: Uint8Array = new Uint8Array(0);
   #offset = 0;
-  /** Bit flags that say which kinds of header fields the last decoded block had, such as `:method` or `content-length`. See {@link Role}. */
+  /**
+   * Bit flags that say which kinds of header fields the last decoded block had, such as `:method` or
+   * `content-length`. See {@link Role}.
+   */
   roles = 0;
 
   /**
@@ -52,7 +55,8 @@ export class HeaderDecoder {
       if ((firstByte & 0xe0) === 0x20) {
         const newTableBytes = this.#readInteger(5);
         // A dynamic table size update must come before all fields of the block (RFC 7541, section 4.2).
-        if (newTableBytes === undefined || headerListBytes > 0 || !this.#table.resize(newTableBytes)) return "undecodable";
+        if (newTableBytes === undefined || headerListBytes > 0 || !this.#table.resize(newTableBytes))
+          return "undecodable";
         continue;
       }
       const field =
@@ -146,7 +150,9 @@ export function refusalStatus(headers: object | HeaderFault, roles: number): num
   if (typeof headers === "string") return BAD_REQUEST;
   // Checks that the request has the required pseudo-header fields (RFC 9113, sections 8.3.1 and 8.5).
   if ((roles & Role.CONNECT) !== 0)
-    return (roles & PSEUDO_HEADER_MASK) === (Role.METHOD | Role.AUTHORITY) ? STATUS_NOT_IMPLEMENTED : BAD_REQUEST;
+    return (roles & PSEUDO_HEADER_MASK) === (Role.METHOD | Role.AUTHORITY)
+      ? STATUS_NOT_IMPLEMENTED
+      : BAD_REQUEST;
   const requiredFields = PSEUDO_HEADER_MASK & ~Role.AUTHORITY;
   return (roles & requiredFields) === requiredFields ? undefined : BAD_REQUEST;
 }

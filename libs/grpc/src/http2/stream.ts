@@ -152,7 +152,11 @@ export class Http2Stream extends EventEmitter {
     return this.#isPaused;
   }
 
-  /** Makes the stream emit an empty "data" event when it resumes, before any real data. This helps a reader that paused with unprocessed messages: the event lets it process them first. The new frames stay unread in this stream meanwhile, so the client's flow-control window isn't replenished. */
+  /**
+   * Makes the stream emit an empty "data" event when it resumes, before any real data. This helps a reader
+   * that paused with unprocessed messages: the event lets it process them first. The new frames stay unread
+   * in this stream meanwhile, so the client's flow-control window isn't replenished.
+   */
   emitEmptyDataOnResume(): void {
     this.#undeliveredChunks.unshift(Buffer.alloc(0));
   }
@@ -254,7 +258,8 @@ export class Http2Stream extends EventEmitter {
       this.#hasUndeliveredEnd = true;
     }
     if (payload.length > 0) this.#undeliveredChunks.push(payload);
-    // While the stream is paused, merge small chunks to save memory. Don't merge into an empty chunk: `emitEmptyDataOnResume` queued it, and it must stay empty.
+    // While the stream is paused, merge small chunks to save memory. Don't merge into an empty chunk:
+    // `emitEmptyDataOnResume` queued it, and it must stay empty.
     if (this.#isPaused && this.#undeliveredChunks.at(-2)?.length !== 0)
       compactLastChunk(this.#undeliveredChunks);
     this.#emitReceivedData();

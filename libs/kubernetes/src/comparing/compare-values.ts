@@ -72,7 +72,8 @@ function compareObjects(before: JsonObject, after: JsonObject, options: CompareO
   const allDifferences = jsonDifferences(before, after, kindSchema(textAt(after, "apiVersion")!, kind));
   const shownDifferences = options.showNoise ? allDifferences : withoutNoise(allDifferences);
   const hiddenSecretPaths = options.showSecrets ? [] : secretPaths([before, after]);
-  // If several writes lie between the two values and a field was removed, the writer is unknown. The reason is that `managedFields` doesn't record who removed a field.
+  // If several writes lie between the two values and a field was removed, the writer is unknown. The reason
+  // is that `managedFields` doesn't record who removed a field.
   const isWriterUncertain =
     options.spansWrites === true && shownDifferences.some((difference) => difference.after === undefined);
   return {
@@ -89,7 +90,10 @@ function compareObjects(before: JsonObject, after: JsonObject, options: CompareO
   };
 }
 
-/** Returns true if the path of a difference and `otherPath` overlap, which means that one is a prefix of the other. */
+/**
+ * Returns true if the path of a difference and `otherPath` overlap, which means that one is a prefix of the
+ * other.
+ */
 function overlaps({ path }: JsonDifference, otherPath: PropertyPath): boolean {
   return otherPath.every((name, index) => index >= path.length || path[index] === name);
 }

@@ -25,7 +25,10 @@ export interface Change extends Comparison {
    * escaped.
    */
   readonly subject: string;
-  /** The kind of noise, if the whole change is routine noise: a lease, an event or a status update. Always `undefined` with the option `showNoise`. */
+  /**
+   * The kind of noise, if the whole change is routine noise: a lease, an event or a status update. Always
+   * `undefined` with the option `showNoise`.
+   */
   readonly noise: Noise | undefined;
 }
 
@@ -61,7 +64,8 @@ function compareWrite(
 
 function formatSubject(key: string, registryKey: RegistryKey | undefined, kind: string | undefined): string {
   if (registryKey === undefined) return key;
-  // Some keys hold internal records of the API server and not objects, such as `/registry/ranges/serviceips`. Such a record is shown by its plain key.
+  // Some keys hold internal records of the API server and not objects, such as `/registry/ranges/serviceips`.
+  // Such a record is shown by its plain key.
   const isKnownResource = registryKey.group !== undefined || builtInKindOf(registryKey) !== undefined;
   if (!isKnownResource && (kind === undefined || registryKey.namespace === undefined)) return key;
   const resourceType = kind ?? [registryKey.resource, registryKey.group].filter(Boolean).join(".");

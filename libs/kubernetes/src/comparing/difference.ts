@@ -14,13 +14,19 @@ export interface Difference {
   readonly after?: Json;
   /** True if the values belong to a Kubernetes Secret. `before` and `after` are then left out. */
   readonly isHidden?: true;
-  /** A line-by-line diff. For multi-line texts, it is given instead of `before` and `after`. Each line begins with `- `, `+ ` or two spaces. A line `...` stands for omitted lines. */
+  /**
+   * A line-by-line diff. For multi-line texts, it is given instead of `before` and `after`. Each line begins
+   * with `- `, `+ ` or two spaces. A line `...` stands for omitted lines.
+   */
   readonly lines?: readonly string[];
 }
 
 /** The maximum number of characters of a value that one line shows. */
 const VALUE_CHARACTERS_MAX = 200;
-/** When a long value is shortened for display, this many characters are kept before the first character that differs. */
+/**
+ * When a long value is shortened for display, this many characters are kept before the first character that
+ * differs.
+ */
 const CONTEXT_CHARACTERS = 40;
 /** Matches a string that is simple enough to be shown without quotes. */
 const UNQUOTED_TEXT = /^[\w/][\w.:/@+=-]*$/;

@@ -3,7 +3,10 @@ import { diffArrays } from "diff";
 import { equalJson, isList, isObject, jsonText, valueAt, type Json } from "../json/json";
 import { fieldNamed, messageSchema, type MessageSchema } from "../schema/schema";
 
-/** One step of a path into JSON: a property name or a list item. A list item is identified by its index, or by its Kubernetes merge keys (identifying fields such as `name`). */
+/**
+ * One step of a path into JSON: a property name or a list item. A list item is identified by its index, or by
+ * its Kubernetes merge keys (identifying fields such as `name`).
+ */
 export type PathStep = string | { readonly item: string };
 
 export interface JsonDifference {
@@ -14,11 +17,21 @@ export interface JsonDifference {
   readonly after: Json | undefined;
 }
 
-/** A pseudo path step that marks a difference as "the list was reordered". In such a difference, `before` and `after` list the items in the old and the new order. Each item is given by its merge keys (its identifying fields). */
+/**
+ * A pseudo path step that marks a difference as "the list was reordered". In such a difference, `before` and
+ * `after` list the items in the old and the new order. Each item is given by its merge keys (its identifying
+ * fields).
+ */
 export const REORDERED_PATH_STEP: PathStep = { item: "order of items" };
-/** The maximum edit distance that the diff algorithm handles for two lists or texts. The limit is needed because the algorithm's time is quadratic in the number of differences. */
+/**
+ * The maximum edit distance that the diff algorithm handles for two lists or texts. The limit is needed
+ * because the algorithm's time is quadratic in the number of differences.
+ */
 export const EDIT_DISTANCE_MAX = 1000;
-/** The merge keys (fields that identify a list item) to try, in this order, for a list whose schema defines none. Lists in custom resources are an example. */
+/**
+ * The merge keys (fields that identify a list item) to try, in this order, for a list whose schema defines
+ * none. Lists in custom resources are an example.
+ */
 const FALLBACK_MERGE_KEYS = [["name"], ["type"]];
 
 /** What the generated Kubernetes protobuf schema says about the type of a JSON value. */
@@ -101,12 +114,15 @@ function pairItemsByMergeKey(
     const oldItems = itemsByKey(before, candidateMergeKeys);
     const newItems = itemsByKey(after, candidateMergeKeys);
     if (oldItems === undefined || newItems === undefined) continue;
-    const itemPairs: JsonDifference[] = [...new Set([...oldItems.keys(), ...newItems.keys()])].map((item) => ({
-      path: [{ item }],
-      before: oldItems.get(item),
-      after: newItems.get(item),
-    }));
-    // A changed order counts as a difference, because the order matters in some lists, such as init containers and environment variables.
+    const itemPairs: JsonDifference[] = [...new Set([...oldItems.keys(), ...newItems.keys()])].map(
+      (item) => ({
+        path: [{ item }],
+        before: oldItems.get(item),
+        after: newItems.get(item),
+      }),
+    );
+    // A changed order counts as a difference, because the order matters in some lists, such as init
+    // containers and environment variables.
     const oldOrder = [...oldItems.keys()].filter((item) => newItems.has(item));
     const newOrder = [...newItems.keys()].filter((item) => oldItems.has(item));
     if (!equalJson(oldOrder, newOrder))
@@ -129,12 +145,18 @@ function itemsByKey(items: readonly Json[], mergeKeys: readonly string[]): Map<s
   return itemByMergeKey.size === items.length ? itemByMergeKey : undefined;
 }
 
-/** Pairs the items of two lists by position. Equal items are matched first, so that inserting one item yields only one difference. A pair's path has the item's new index, or its old index if the item was removed. */
+/**
+ * Pairs the items of two lists by position. Equal items are matched first, so that inserting one item yields
+ * only one difference. A pair's path has the item's new index, or its old index if the item was removed.
+ */
 function pairItemsByPosition(before: readonly Json[], after: readonly Json[]): JsonDifference[] {
   const diffChunks =
     diffArrays(before.map(jsonText), after.map(jsonText), { maxEditLength: EDIT_DISTANCE_MAX }) ?? [];
   const pairs: JsonDifference[] = [];
-  /** For each of the two lists, the start and the end of the range of changed items that still have to be paired. */
+  /**
+   * For each of the two lists, the start and the end of the range of changed items that still have to be
+   * paired.
+   */
   const unpairedStart = { before: 0, after: 0 };
   const unpairedEnd = { before: 0, after: 0 };
   const pairChangedItems = (): void => {

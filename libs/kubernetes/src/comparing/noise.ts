@@ -1,4 +1,7 @@
-/** Decides which changes of Kubernetes objects are noise. Noise is the routine writes of a healthy Kubernetes cluster, and the bookkeeping fields that change with every write. */
+/**
+ * Decides which changes of Kubernetes objects are noise. Noise is the routine writes of a healthy Kubernetes
+ * cluster, and the bookkeeping fields that change with every write.
+ */
 import type { RegistryKey } from "../schema/registry-key";
 import type { JsonDifference } from "./json-differences";
 

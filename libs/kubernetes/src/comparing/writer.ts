@@ -22,7 +22,11 @@ import {
 const CLOCK_SKEW_MS = 60_000;
 
 export interface WriterOptions {
-  /** The earliest time at which the newer value can have been written, in milliseconds since 1970. Clearly older `managedFields` entries are ignored. So an object restored from a backup isn't attributed to the field manager that once wrote it. */
+  /**
+   * The earliest time at which the newer value can have been written, in milliseconds since 1970. Clearly
+   * older `managedFields` entries are ignored. So an object restored from a backup isn't attributed to the
+   * field manager that once wrote it.
+   */
   readonly earliest?: number | undefined;
   /**
    * True if there may have been many writes between the two values, as between a snapshot and the live
@@ -60,7 +64,8 @@ export function findWriter(
   const entriesOwningChange = recentEntries.filter((entry) =>
     ownsChange(valueAt(entry, "fieldsV1"), before, after),
   );
-  // Returns the one field manager that the entries name. Returns `undefined` if one of the entries is unchanged, because that proves nothing: a put that bypasses the API server leaves entries unchanged too.
+  // Returns the one field manager that the entries name. Returns `undefined` if one of the entries is
+  // unchanged, because that proves nothing: a put that bypasses the API server leaves entries unchanged too.
   const provenManagerOf = (entries: readonly Json[]): string | undefined =>
     entries.some((entry) => oldManagedFields.some((old) => equalJson(old, entry)))
       ? undefined
@@ -69,7 +74,9 @@ export function findWriter(
     return provenManagerOf(entriesOwningChange.filter((entry) => textAt(entry, "subresource") !== "status"));
   const oldStamps = new Set(oldManagedFields.map(toWriteStamp));
   const newlyStampedEntries = recentEntries.filter((entry) => !oldStamps.has(toWriteStamp(entry)));
-  // The writer is normally the manager whose entry has a new timestamp. But timestamps have a resolution of one second, so a second write in the same second changes none. The writer is then the manager that owns the changed fields.
+  // The writer is normally the manager whose entry has a new timestamp. But timestamps have a resolution of
+  // one second, so a second write in the same second changes none. The writer is then the manager that owns
+  // the changed fields.
   return provenManagerOf(newlyStampedEntries.length > 0 ? newlyStampedEntries : entriesOwningChange);
 }
 
@@ -94,7 +101,11 @@ function toWriteStamp(entry: Json): string {
   return JSON.stringify(["manager", "operation", "subresource", "time"].map((name) => textAt(entry, name)));
 }
 
-/** Returns true if a field manager owns a field that got a new value. `fields` is the manager's set of owned fields, in Kubernetes' `fieldsV1` format. There, `f:NAME` selects a property, and `k:JSON` selects the list item that has the properties in `JSON`. */
+/**
+ * Returns true if a field manager owns a field that got a new value. `fields` is the manager's set of owned
+ * fields, in Kubernetes' `fieldsV1` format. There, `f:NAME` selects a property, and `k:JSON` selects the list
+ * item that has the properties in `JSON`.
+ */
 function ownsChange(fields: Json | undefined, before: Json | undefined, after: Json | undefined): boolean {
   if (!isObject(fields) || after === undefined || equalJson(before, after)) return false;
   const fieldSelectors = Object.entries(fields);

@@ -1,4 +1,8 @@
-/** Decodes CBOR (RFC 8949), in which a Kubernetes API server may store custom resources. Kubernetes writes text as CBOR byte strings, and marks binary data with the base64 tag. No CBOR library is used, because adapting one to these conventions would take as much code as this decoder. */
+/**
+ * Decodes CBOR (RFC 8949), in which a Kubernetes API server may store custom resources. Kubernetes writes
+ * text as CBOR byte strings, and marks binary data with the base64 tag. No CBOR library is used, because
+ * adapting one to these conventions would take as much code as this decoder.
+ */
 import { base64Text, utf8Text } from "../json/byte-text";
 import { DEPTH_MAX, integerJson, setProperty, type Json } from "../json/json";
 
@@ -56,12 +60,15 @@ export function decodeCbor(bytes: Uint8Array): Json | undefined {
       case CBOR_MAJOR_TYPE.tag:
         return readItem(depth + 1, argumentAsNumber === BASE64_TAG);
       default:
-        return additionalInfo < 25 ? simpleValue(argumentAsNumber) : readFloat(argumentOffset, additionalInfo, argumentAsNumber);
+        return additionalInfo < 25
+          ? simpleValue(argumentAsNumber)
+          : readFloat(argumentOffset, additionalInfo, argumentAsNumber);
     }
   }
 
   function readFloat(floatOffset: number, additionalInfo: number, bits: number): number {
-    if (additionalInfo > 25) return additionalInfo === 26 ? view.getFloat32(floatOffset) : view.getFloat64(floatOffset);
+    if (additionalInfo > 25)
+      return additionalInfo === 26 ? view.getFloat32(floatOffset) : view.getFloat64(floatOffset);
     // Decodes a half-precision float by hand, because older browsers lack `DataView.getFloat16`.
     const exponent = (bits >> 10) & 0x1f;
     const magnitude = ((bits & 0x3ff) + (exponent === 0 ? 0 : 0x400)) * 2 ** (Math.max(exponent, 1) - 25);

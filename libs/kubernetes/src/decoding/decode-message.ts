@@ -64,7 +64,9 @@ function addField(object: Record<string, Json>, field: ProtobufField, schema: Fi
   const value = decodeField(field, type);
   if (value === undefined) return false;
   if (name === undefined) {
-    // A field without a name is an inlined Go struct, whose fields are merged into the parent object. Fields without a schema are named by their number, as in `#17`. They get the struct's own field number as a prefix (`#3#17`), so that they don't collide with such fields of the parent.
+    // A field without a name is an inlined Go struct, whose fields are merged into the parent object. Fields
+    // without a schema are named by their number, as in `#17`. They get the struct's own field number as a
+    // prefix (`#3#17`), so that they don't collide with such fields of the parent.
     for (const [propertyName, propertyValue] of Object.entries(value as JsonObject))
       object[propertyName.startsWith("#") ? `#${field.number}${propertyName}` : propertyName] = propertyValue;
   } else if (shape === "list") ((object[name] ??= []) as Json[]).push(value);

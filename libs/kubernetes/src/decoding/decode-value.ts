@@ -29,7 +29,10 @@ const TYPE_META_SCHEMA = parseFields("1 apiVersion string,2 kind string");
 /** The schema for an unknown kind. Every kind has its metadata in field 1. */
 const UNKNOWN_KIND_SCHEMA = parseFields("1 metadata ObjectMeta");
 
-/** Decodes a stored value. Accepts any bytes, and never throws. The result includes the data of Kubernetes Secrets, so it must be redacted before it is displayed. */
+/**
+ * Decodes a stored value. Accepts any bytes, and never throws. The result includes the data of Kubernetes
+ * Secrets, so it must be redacted before it is displayed.
+ */
 export function decodeValue(value: Uint8Array): StoredValue {
   if (startsWith(value, ENCRYPTED_PREFIX)) {
     const headerText = utf8Text(value.subarray(ENCRYPTED_PREFIX.length, KEY_NAME_BYTES_MAX));
@@ -66,7 +69,11 @@ function decodeEnvelope(envelope: Uint8Array): JsonObject | undefined {
   return object && { apiVersion, kind, ...(kind === "StatefulSet" ? withTypedVolumeClaims(object) : object) };
 }
 
-/** Adds `apiVersion` and `kind` to the volume claim templates of a StatefulSet, as the API server does. Protobuf doesn't store these two fields for nested objects. The API server adds them to no other nested object. */
+/**
+ * Adds `apiVersion` and `kind` to the volume claim templates of a StatefulSet, as the API server does.
+ * Protobuf doesn't store these two fields for nested objects. The API server adds them to no other nested
+ * object.
+ */
 function withTypedVolumeClaims(object: JsonObject): JsonObject {
   const claims = listAt(object, "spec", "volumeClaimTemplates").filter(isObject);
   if (claims.length === 0) return object;

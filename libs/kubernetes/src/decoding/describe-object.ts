@@ -5,7 +5,10 @@ import { decodeValue } from "./decode-value";
 import { isKeyOfSecret, secretPaths, redact } from "./secrets";
 
 export interface DisplayOptions {
-  /** If true, the data of a Kubernetes Secret are shown, and so are annotations that contain a copy of that data. */
+  /**
+   * If true, the data of a Kubernetes Secret are shown, and so are annotations that contain a copy of that
+   * data.
+   */
   readonly showSecrets?: boolean | undefined;
   /** The API server's key prefix, if it isn't `/registry/`. */
   readonly prefix?: string | undefined;

@@ -1,4 +1,7 @@
-/** Splits protobuf messages into their fields. The library protobufjs isn't used for this, because it would make up a fifth of the web UI's bundle. */
+/**
+ * Splits protobuf messages into their fields. The library protobufjs isn't used for this, because it would
+ * make up a fifth of the web UI's bundle.
+ */
 import { integerJson } from "../json/json";
 
 export const WIRE_TYPE = { varint: 0, fixed64: 1, lengthDelimited: 2, fixed32: 5 } as const;

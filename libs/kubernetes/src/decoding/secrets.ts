@@ -7,7 +7,10 @@ import { parseRegistryKey } from "../schema/registry-key";
 export type PropertyPath = readonly string[];
 
 const REDACTED_PLACEHOLDER = "(hidden)";
-/** The properties of a Kubernetes Secret that may be shown. All other properties are hidden, so an unknown property can't leak secret data. */
+/**
+ * The properties of a Kubernetes Secret that may be shown. All other properties are hidden, so an unknown
+ * property can't leak secret data.
+ */
 const PUBLIC_PROPERTIES: ReadonlySet<string> = new Set([
   "apiVersion",
   "kind",
@@ -15,9 +18,15 @@ const PUBLIC_PROPERTIES: ReadonlySet<string> = new Set([
   "type",
   "immutable",
 ]);
-/** Matches the names of annotations in which tools keep a copy of an object or of its data. kubectl, kapp, Rancher and OpenShift are such tools. */
+/**
+ * Matches the names of annotations in which tools keep a copy of an object or of its data. kubectl, kapp,
+ * Rancher and OpenShift are such tools.
+ */
 const COPY_ANNOTATION_NAME = /applied|original|secret\.value/i;
-/** Matches an annotation value that may be a copy of a Secret: a JSON or YAML manifest, or gzip or zip in base64. Searching for the Secret's current data isn't enough, because the copy may contain older data. */
+/**
+ * Matches an annotation value that may be a copy of a Secret: a JSON or YAML manifest, or gzip or zip in
+ * base64. Searching for the Secret's current data isn't enough, because the copy may contain older data.
+ */
 const COPY_ANNOTATION_VALUE = /\b(?:data|stringData)\\*["']?\s*:|^H4sI|^UEsDB/;
 
 /** Returns true for the key of a Secret. If the value of such a key can't be decoded, all of it is hidden. */

@@ -10,7 +10,10 @@ export const REGISTRY_PREFIX = "/registry/";
 export interface RegistryKey {
   /** The start of all keys of the API server. It ends with a slash. */
   readonly prefix: string;
-  /** The API group, if the key contains one. Only the keys of custom resources, CustomResourceDefinitions and APIServices do. */
+  /**
+   * The API group, if the key contains one. Only the keys of custom resources, CustomResourceDefinitions and
+   * APIServices do.
+   */
   readonly group: string | undefined;
   /** The resource as it appears in the key, such as `pods`, `ingress` or `services/specs`. */
   readonly resource: string;
@@ -87,7 +90,8 @@ export function storedResourceOf(apiVersion: string, kind: string): string | und
 }
 
 /**
- * Finds a built-in kind by a name that kubectl accepts, such as `Deployment`, `deployments`, `deploy` or `deployments.apps`.
+ * Finds a built-in kind by a name that kubectl accepts, such as `Deployment`, `deployments`, `deploy` or
+ * `deployments.apps`.
  *
  * @returns The kind, and the path under which its objects are stored in keys, such as `deployments`.
  */
@@ -105,7 +109,10 @@ export function builtInKindNamed(
   return undefined;
 }
 
-/** Returns the resource name that the Kubernetes API and kubectl use. It can differ from the name in the key: `nodes` are stored under `minions`. */
+/**
+ * Returns the resource name that the Kubernetes API and kubectl use. It can differ from the name in the key:
+ * `nodes` are stored under `minions`.
+ */
 export function apiResourceOf(key: RegistryKey): string {
   const kind = builtInKindOf(key);
   return kind === undefined ? key.resource : pluralOf(kind);

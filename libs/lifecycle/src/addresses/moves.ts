@@ -25,7 +25,11 @@ import type { StartInput, RunningMember } from "../inputs";
 import { lastListenedUrls, type Observations, type AddressAnnouncement } from "../observations";
 import { vacatedUrls, withAddresses, type Identity, type MemberRecord, type VacatedAddress } from "../record";
 
-/** The maximum number of former peer URLs ("vacated addresses") that a member remembers. At this limit, the oldest URLs are kept and newer ones are not recorded, because the member list most likely still has the oldest. This matters for a member that gets a new address at each start. */
+/**
+ * The maximum number of former peer URLs ("vacated addresses") that a member remembers. At this limit, the
+ * oldest URLs are kept and newer ones are not recorded, because the member list most likely still has the
+ * oldest. This matters for a member that gets a new address at each start.
+ */
 const VACATED_URLS_MAX = 8;
 
 /**
@@ -37,10 +41,14 @@ export function recordAfterMove(startInput: StartInput, identity: Identity): Mem
   const { record } = startInput.directory;
   const { vacated = [] } = record.addresses;
   const knownVacatedUrls = vacatedUrls(record.addresses);
-  // The member has moved back to an address that it had left, so its list of vacated (former) addresses is cleared. Without this, if all members moved back, each would find a peer running at a vacated address. Each would then wrongly conclude that it is a clone, started from a copied disk.
+  // The member has moved back to an address that it had left, so its list of vacated (former) addresses is
+  // cleared. Without this, if all members moved back, each would find a peer running at a vacated address.
+  // Each would then wrongly conclude that it is a clone, started from a copied disk.
   if (startInput.flags.peerUrls.some((url) => knownVacatedUrls.includes(url)))
     return withAddresses(record, { vacated: undefined });
-  const newlyVacated = abandonedPeerUrls(startInput, identity).filter((url) => !knownVacatedUrls.includes(url));
+  const newlyVacated = abandonedPeerUrls(startInput, identity).filter(
+    (url) => !knownVacatedUrls.includes(url),
+  );
   if (newlyVacated.length === 0 || vacated.length >= VACATED_URLS_MAX) return undefined;
   const { memberId } = identity;
   return withAddresses(record, { vacated: [...vacated, ...newlyVacated.map((url) => ({ memberId, url }))] });
@@ -52,12 +60,17 @@ export function recordAfterMove(startInput: StartInput, identity: Identity): Mem
  */
 export function abandonedPeerUrls(startInput: StartInput, { peers }: Identity): string[] {
   const { peerUrls } = startInput.flags;
-  // This member now runs at an address that belonged to one of its peers. No move is recorded then. A recorded move is meant to keep clusters apart, but the other members dial this address in any case.
+  // This member now runs at an address that belonged to one of its peers. No move is recorded then. A
+  // recorded move is meant to keep clusters apart, but the other members dial this address in any case.
   if (peerUrls.some((url) => peers.includes(url))) return [];
   return lastListenedUrls(startInput).filter((url) => !peerUrls.includes(url) && !peers.includes(url));
 }
 
-/** Returns the vacated addresses (peer URLs that members have moved away from) that a running member must still remember. An address is forgotten once it is in use again. It is also forgotten once the member list has every member's current address, unless the flags still name it. */
+/**
+ * Returns the vacated addresses (peer URLs that members have moved away from) that a running member must
+ * still remember. An address is forgotten once it is in use again. It is also forgotten once the member list
+ * has every member's current address, unless the flags still name it.
+ */
 export function stillVacated(
   { memberId, flags, members, record }: RunningMember,
   { peers, selfUrls }: Pick<Observations, "peers" | "selfUrls">,
@@ -84,7 +97,11 @@ export function stillVacated(
   );
 }
 
-/** Merges the lists of vacated addresses (peer URLs that members have moved away from) that several members announce. A member's own announcement is authoritative for its moves. What other members say about those moves counts only if that member has announced nothing. */
+/**
+ * Merges the lists of vacated addresses (peer URLs that members have moved away from) that several members
+ * announce. A member's own announcement is authoritative for its moves. What other members say about those
+ * moves counts only if that member has announced nothing.
+ */
 export function mergeVacated(announcements: readonly AddressAnnouncement[]): VacatedAddress[] {
   const reportedAddresses = announcements.flatMap(({ sender, vacated = [] }) =>
     vacated.filter(

@@ -1,7 +1,12 @@
 import { SERVING } from "../../testing/recovered-cluster";
 import { IDENTITY, USED_RECORD } from "../../testing/starting-member";
 import { ACTIVE_RECORD } from "../record";
-import { forceReplacesPeerUrls, membersToDial, urlsAfterRecovery, urlsToProbeForOtherClusters } from "./peer-urls";
+import {
+  forceReplacesPeerUrls,
+  membersToDial,
+  urlsAfterRecovery,
+  urlsToProbeForOtherClusters,
+} from "./peer-urls";
 
 describe("a running member", () => {
   it("watches the members, or the peers of its record, and all that it has left", () => {
@@ -10,7 +15,12 @@ describe("a running member", () => {
       forcedFrom: { clusterId: 7n, voters: [{ name: "m3", peerUrls: ["l"] }] },
     };
     const record = { ...ACTIVE_RECORD, identity: IDENTITY, addresses };
-    expect(urlsToProbeForOtherClusters({ record, members: [{ id: 2n, peerUrls: ["m"] }] })).toEqual(["m", "f", "v", "l"]);
+    expect(urlsToProbeForOtherClusters({ record, members: [{ id: 2n, peerUrls: ["m"] }] })).toEqual([
+      "m",
+      "f",
+      "v",
+      "l",
+    ]);
     expect(urlsToProbeForOtherClusters({ record, members: [] })).toEqual(["http://m2", "r", "f", "v", "l"]);
     expect(urlsToProbeForOtherClusters({ record: ACTIVE_RECORD, members: [] })).toEqual([]);
   });
@@ -19,7 +29,9 @@ describe("a running member", () => {
     const identity = { ...IDENTITY, clusterId: 9n, peers: [] };
     const record = { ...USED_RECORD, identity, addresses: { predecessorPeers: ["http://m3"] } };
     expect(urlsToProbeForOtherClusters({ record, members: [] })).toEqual([]);
-    expect(urlsToProbeForOtherClusters({ record: { ...record, splitBrain: SERVING }, members: [] })).toEqual(["http://m3"]);
+    expect(urlsToProbeForOtherClusters({ record: { ...record, splitBrain: SERVING }, members: [] })).toEqual([
+      "http://m3",
+    ]);
   });
 });
 

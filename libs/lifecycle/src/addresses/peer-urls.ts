@@ -41,9 +41,13 @@ export function membersToDial<Member extends MemberListEntry>(
 }
 
 /**
- * Returns the URLs that a member needs after a recovery has created a new cluster from its data. `peerUrls` are the member's own URLs. `formerPeers` are the URLs of the old cluster's other members, which it keeps dialing.
+ * Returns the URLs that a member needs after a recovery has created a new cluster from its data. `peerUrls`
+ * are the member's own URLs. `formerPeers` are the URLs of the old cluster's other members, which it keeps
+ * dialing.
  *
- * Both lists leave out addresses that members have moved away from. If the data were copied from another cluster's disk, that original cluster runs at those addresses. It must not be told that it has been replaced.
+ * Both lists leave out addresses that members have moved away from. If the data were copied from another
+ * cluster's disk, that original cluster runs at those addresses. It must not be told that it has been
+ * replaced.
  *
  * @param ownUrls The member's addresses in the member list.
  * @param listedUrls All addresses in the member list.
@@ -59,10 +63,18 @@ export function urlsAfterRecovery(
   return { peerUrls, formerPeers: [...allUrls].filter((url) => ![...peerUrls, ...vacated].includes(url)) };
 }
 
-/** Matches the default peer URL and wildcard peer URLs. A member advertises such a URL if the operator runs `--force-new-cluster` without the member's usual URL flags. */
+/**
+ * Matches the default peer URL and wildcard peer URLs. A member advertises such a URL if the operator runs
+ * `--force-new-cluster` without the member's usual URL flags.
+ */
 const PLACEHOLDER_URL = /\/\/(?:localhost:2380$|0\.0\.0\.0:|\[::\]:)/;
 
-/** Whether `--force-new-cluster` replaces the member's peer URLs in the member list with its current ones. Usually the listed URLs stay, as in etcd. They are replaced in two cases: the data are a copy that now runs under another name, or the data were swapped with another member's. The listed URLs then belong to another machine, which new members would dial by mistake. */
+/**
+ * Whether `--force-new-cluster` replaces the member's peer URLs in the member list with its current ones.
+ * Usually the listed URLs stay, as in etcd. They are replaced in two cases: the data are a copy that now runs
+ * under another name, or the data were swapped with another member's. The listed URLs then belong to another
+ * machine, which new members would dial by mistake.
+ */
 export function forceReplacesPeerUrls(
   self: MemberListEntry,
   members: readonly MemberListEntry[],

@@ -1,7 +1,10 @@
 import { hexId } from "@quorate/base";
 import type { AdmissionRefusal, NamedMember } from "../inputs";
 
-/** The advice on how to add a member. It offers `quorate member add` as well as `--join`, because a separate raft-node has no `--join` flag. */
+/**
+ * The advice on how to add a member. It offers `quorate member add` as well as `--join`, because a separate
+ * raft-node has no `--join` flag.
+ */
 const HOW_TO_ADD = "start it with an empty directory and --join, or as `quorate member add` prints it";
 
 export function memberLabel({ id, name }: NamedMember): string {

@@ -10,7 +10,10 @@ import {
 } from "../recovery";
 import { revisionRangeText } from "./remedy";
 
-/** Returns a text that says how old the newest write in a member's data or in a backup is. The age of the last heartbeat would be misleading, because a member that lags behind still gets heartbeats. */
+/**
+ * Returns a text that says how old the newest write in a member's data or in a backup is. The age of the last
+ * heartbeat would be misleading, because a member that lags behind still gets heartbeats.
+ */
 export function ageText(writtenAt: number | undefined, now: number): string {
   if (writtenAt === undefined) return "the time of its newest write is unknown";
   const seconds = Math.max(0, Math.round((now - writtenAt) / 1000));
@@ -27,7 +30,10 @@ function formatAge(seconds: number): string {
 export const RECOVERY_EFFECTS_TEXT =
   "All earlier revisions count as compacted, so watchers and caches read anew. Leases can't be renewed, and run out. Users must log in again.";
 
-/** Texts that explain why a member did not carry out a requested recovery, by reason. (`quorate recover` stores its request as a "recovery intent", which the member may have to drop.) */
+/**
+ * Texts that explain why a member did not carry out a requested recovery, by reason. (`quorate recover`
+ * stores its request as a "recovery intent", which the member may have to drop.)
+ */
 export const RECOVERY_OBSTACLE_TEXTS: Readonly<Record<IntentObstacle, string>> = {
   unreadable: "its data can't be used",
   "other-cluster": "its data belong to another cluster now",
@@ -55,7 +61,9 @@ export function recoveryLossLines(report: LossReport): string[] {
     alternatives,
     restartableVoters,
   } = report;
-  // The report counts possible losses from the last committed revision of the chosen replica, and not from its last revision. That replica may be a deposed leader with uncommitted revisions. The next leader may have reused those revision numbers for other writes, which were acknowledged.
+  // The report counts possible losses from the last committed revision of the chosen replica, and not from
+  // its last revision. That replica may be a deposed leader with uncommitted revisions. The next leader may
+  // have reused those revision numbers for other writes, which were acknowledged.
   const committedRevision = chosen.committed?.revision ?? chosen.revision;
   return [
     ...lostWrites.map(lostWritesText),

@@ -1,5 +1,11 @@
 import type { OtherCluster } from "../inputs";
-import { revisionRangeText, otherClusterText, remedyForOtherCluster, remedyText, type Remedy } from "./remedy";
+import {
+  revisionRangeText,
+  otherClusterText,
+  remedyForOtherCluster,
+  remedyText,
+  type Remedy,
+} from "./remedy";
 
 it.each<[Partial<OtherCluster>, RegExp, Remedy["kind"]]>([
   [{ twin: "original" }, /runs on a copy of the data of the one at m2/, "separate-copy"],
@@ -9,7 +15,10 @@ it.each<[Partial<OtherCluster>, RegExp, Remedy["kind"]]>([
   [{}, /replaced still runs at m2/, "choose-cluster"],
 ])("another cluster with %j has its own words and remedy", (facts, text, kind) => {
   const other = { url: "m2", isSuccessor: false, ...facts };
-  expect([otherClusterText(other), remedyForOtherCluster(other)]).toEqual([expect.stringMatching(text), { kind }]);
+  expect([otherClusterText(other), remedyForOtherCluster(other)]).toEqual([
+    expect.stringMatching(text),
+    { kind },
+  ]);
 });
 
 it.each<[Remedy, RegExp]>([

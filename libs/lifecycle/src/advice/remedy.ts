@@ -52,7 +52,10 @@ function restoredSideText({ members, revision, clusterId }: RestoredSide): strin
   return `${members.join(", ")}: ${restorePointText} (cluster ${clusterId})`;
 }
 
-/** Describes writes that a member had but its cluster lacks. They are in the member's old data, which the member has quarantined: moved to the directory `path`. An operator can still read the writes there. */
+/**
+ * Describes writes that a member had but its cluster lacks. They are in the member's old data, which the
+ * member has quarantined: moved to the directory `path`. An operator can still read the writes there.
+ */
 export interface KeptWrites {
   readonly path: string;
   /** The first revision that the cluster may lack. `undefined`: it is unknown. */
@@ -73,10 +76,16 @@ export interface KeptWrites {
 export type Remedy =
   /** Start these members: they are unresponsive, and the cluster needs them. */
   | { readonly kind: "start"; readonly members: readonly string[] }
-  /** Restore the quorum. The reporting member can't reach a majority of the voters, though a majority may still run behind a network partition. */
+  /**
+   * Restore the quorum. The reporting member can't reach a majority of the voters, though a majority may
+   * still run behind a network partition.
+   */
   | {
       readonly kind: "restore-majority";
-      /** The names of the unresponsive voters. Missing if they are unknown, for example because this member has no data. */
+      /**
+       * The names of the unresponsive voters. Missing if they are unknown, for example because this member
+       * has no data.
+       */
       readonly silent?: readonly string[] | undefined;
       /** Where the recovery should run: at the most up-to-date member that responds. */
       readonly at?: MemberLocation | undefined;
@@ -88,11 +97,21 @@ export type Remedy =
    * the split brain.
    */
   | { readonly kind: "keep-side"; readonly at?: MemberLocation | undefined }
-  /** Just wait. A recovery has created a new cluster to replace this one, but the new cluster has taken no write. So its members cancel the recovery, and return to this cluster by themselves. */
+  /**
+   * Just wait. A recovery has created a new cluster to replace this one, but the new cluster has taken no
+   * write. So its members cancel the recovery, and return to this cluster by themselves.
+   */
   | { readonly kind: "await-cancel" }
-  /** Start the named initial members. The other initial members wait for them before they bootstrap the cluster. `mayLeaveOut` is true if the process supports `--initial-cluster-without`, the flag that bootstraps without some initial members. */
+  /**
+   * Start the named initial members. The other initial members wait for them before they bootstrap the
+   * cluster. `mayLeaveOut` is true if the process supports `--initial-cluster-without`, the flag that
+   * bootstraps without some initial members.
+   */
   | { readonly kind: "start-founders"; readonly members: readonly string[]; readonly mayLeaveOut: boolean }
-  /** Replace the member with a new one, because it must not rejoin under its old id. `id` is that old id, in hexadecimal. */
+  /**
+   * Replace the member with a new one, because it must not rejoin under its old id. `id` is that old id, in
+   * hexadecimal.
+   */
   | {
       readonly kind: "replace-member";
       readonly name: string;
@@ -105,14 +124,19 @@ export type Remedy =
   | { readonly kind: "choose-cluster" }
   /** Choose one restore point, because members were restored to different ones. */
   | { readonly kind: "choose-restore" }
-  /** Start the named members. A member that was restored from a backup needs them to form its first majority. */
+  /**
+   * Start the named members. A member that was restored from a backup needs them to form its first majority.
+   */
   | { readonly kind: "start-after-restore"; readonly members: readonly string[] }
   /**
    * Turn a clone (a cluster started from copied disks) into an independent cluster. So far the clone runs
    * beside its original, with the same ids.
    */
   | { readonly kind: "separate-copy" }
-  /** Choose which data to keep: this member's, or those of a different cluster that the other voters have started. Without those voters, this member's cluster can never have a majority again. */
+  /**
+   * Choose which data to keep: this member's, or those of a different cluster that the other voters have
+   * started. Without those voters, this member's cluster can never have a majority again.
+   */
   | { readonly kind: "choose-data" }
   /** Read the quarantined data in `path`, which have writes that the cluster lacks. */
   | { readonly kind: "read-kept-writes"; readonly path: string };
@@ -124,7 +148,8 @@ const HOW_TO_ADD_AGAIN =
 export function remedyText(remedy: Remedy): string {
   switch (remedy.kind) {
     case "start":
-      // The second sentence of the text is for a member that only looks stopped. While a member waits to replace its unusable data (healing), its process runs, but its raft-node doesn't.
+      // The second sentence of the text is for a member that only looks stopped. While a member waits to
+      // replace its unusable data (healing), its process runs, but its raft-node doesn't.
       return (
         `Start ${remedy.members.join(", ")}, or repair the network to ${remedy.members.length === 1 ? "it" : "them"}. ` +
         "A member that runs already says in its log what it waits for."
@@ -219,7 +244,11 @@ interface MemberToAdd {
   readonly peerUrls: readonly string[];
 }
 
-/** Returns the command-line tool that the advice names: etcdctl or quorate. A member with peer URLs is run with etcd's flags, so its operator has etcdctl. A separate raft-node has no peer URL, and etcdctl can't add such a member. */
+/**
+ * Returns the command-line tool that the advice names: etcdctl or quorate. A member with peer URLs is run
+ * with etcd's flags, so its operator has etcdctl. A separate raft-node has no peer URL, and etcdctl can't add
+ * such a member.
+ */
 function adminToolFor({ peerUrls }: MemberToAdd): string {
   return peerUrls.length === 0 ? "quorate" : "etcdctl";
 }
@@ -228,7 +257,10 @@ function promotionText(member: MemberToAdd): string {
   return `give it a vote (\`${adminToolFor(member)} member promote\` with its new id)`;
 }
 
-/** Returns the peer URLs that the member list shows for a member. A separate raft-node has no peer URL, but `member add` needs a unique one. So such a raft-node gets a placeholder URL. */
+/**
+ * Returns the peer URLs that the member list shows for a member. A separate raft-node has no peer URL, but
+ * `member add` needs a unique one. So such a raft-node gets a placeholder URL.
+ */
 export function listedPeerUrls({ name, peerUrls }: MemberToAdd): readonly string[] {
   return peerUrls.length > 0 ? peerUrls : [`http://${name}:2380`];
 }

@@ -15,7 +15,10 @@ export interface UrlProblem {
 
 /** What a starting member waits for. */
 export type WaitReason =
-  /** The named initial members have not responded yet. `mayLeaveOut` is true if the process supports `--initial-cluster-without`, the flag that bootstraps without some initial members. */
+  /**
+   * The named initial members have not responded yet. `mayLeaveOut` is true if the process supports
+   * `--initial-cluster-without`, the flag that bootstraps without some initial members.
+   */
   | { readonly kind: "founders-missing"; readonly names: readonly string[]; readonly mayLeaveOut: boolean }
   | {
       readonly kind: "cluster-has-run";
@@ -65,7 +68,10 @@ export type AdmissionDelay =
 export interface WaitDescription {
   readonly text: string;
   readonly remedy?: Remedy | undefined;
-  /** Whether this wait is normal for a short time. For example, initial members wait for each other, because they rarely start at the same moment. */
+  /**
+   * Whether this wait is normal for a short time. For example, initial members wait for each other, because
+   * they rarely start at the same moment.
+   */
   readonly isExpected?: boolean;
 }
 
@@ -81,7 +87,8 @@ export function describeWait(reason: WaitReason): WaitDescription {
         isExpected: true,
       };
     case "cluster-has-run": {
-      const dataLocationText = reason.copies.length === 0 ? "" : `. They are on ${membersWithDataText(reason.copies)}`;
+      const dataLocationText =
+        reason.copies.length === 0 ? "" : `. They are on ${membersWithDataText(reason.copies)}`;
       const dataStateText = reason.hasLostData ? "has lost its data" : "has none of its data";
       const text = `waiting for the cluster to serve: it has run, and this member ${dataStateText}${dataLocationText}`;
       return { text, remedy: RESTORE_MAJORITY_REMEDY, isExpected: true };
@@ -149,7 +156,9 @@ export function describeWait(reason: WaitReason): WaitDescription {
       // If another cluster has a leader, it may have replaced the member's own cluster for good. The operator
       // must then choose between the two.
       const remedy =
-        delay.kind === "two-leaders" || delay.seesOtherLeader ? CHOOSE_CLUSTER_REMEDY : RESTORE_MAJORITY_REMEDY;
+        delay.kind === "two-leaders" || delay.seesOtherLeader
+          ? CHOOSE_CLUSTER_REMEDY
+          : RESTORE_MAJORITY_REMEDY;
       return { text: `healing waits: ${noLeaderText(delay)}${dataProblemText}`, remedy };
     }
   }

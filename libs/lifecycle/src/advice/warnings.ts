@@ -16,7 +16,11 @@ export type StartWarning =
     }
   | { readonly kind: "force-ignored"; readonly because: "repeated" | "joining" | "recovered" }
   | { readonly kind: "moved"; readonly from: readonly string[] }
-  /** `--initial-cluster-token` was ignored. This warning normally includes advice for data that were copied from another cluster. `hasMoved` is true if the "moved" warning is logged too and already gives that advice. */
+  /**
+   * `--initial-cluster-token` was ignored. This warning normally includes advice for data that were copied
+   * from another cluster. `hasMoved` is true if the "moved" warning is logged too and already gives that
+   * advice.
+   */
   | { readonly kind: "token-ignored"; readonly cluster: string; readonly hasMoved: boolean };
 
 const WHY_FORCE_IS_IGNORED = {

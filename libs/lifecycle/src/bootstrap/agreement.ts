@@ -40,12 +40,17 @@ export interface BootstrapInput {
   readonly hasInitialBackup?: boolean | undefined;
   /** The other initial members, each with its response. */
   readonly others: readonly QueriedInitialMember[];
-  /** Derives the new cluster's id from the initial members' data directory ids, which are keyed by member id. */
+  /**
+   * Derives the new cluster's id from the initial members' data directory ids, which are keyed by member id.
+   */
   readonly deriveClusterId: (directories: ReadonlyMap<bigint, string>) => bigint;
 }
 
 export type BootstrapDecision =
-  /** Bootstrap the cluster. `agreement` has the cluster id and the initial members' data directory ids. `isNew` is true if this member is the first to bootstrap, and so has created the agreement. */
+  /**
+   * Bootstrap the cluster. `agreement` has the cluster id and the initial members' data directory ids.
+   * `isNew` is true if this member is the first to bootstrap, and so has created the agreement.
+   */
   | { readonly kind: "begin"; readonly agreement: BootstrapAgreement; readonly isNew: boolean }
   /**
    * Wait. `missing` names the initial members that have not responded. The list is empty if this member only
@@ -54,13 +59,19 @@ export type BootstrapDecision =
   | { readonly kind: "wait"; readonly missing: readonly string[] }
   | ({ readonly kind: "has-run" } & EarlierRun);
 
-/** Decides whether an initial member with an empty disk may bootstrap the cluster. It may if all initial members are empty. It also may if others have already bootstrapped, and their stored agreement lists the id of this member's data directory. */
+/**
+ * Decides whether an initial member with an empty disk may bootstrap the cluster. It may if all initial
+ * members are empty. It also may if others have already bootstrapped, and their stored agreement lists the id
+ * of this member's data directory.
+ */
 export function decideBootstrap(input: BootstrapInput): BootstrapDecision {
   const { self: ownMemberId, directoryId, others: otherInitialMembers, deriveClusterId } = input;
   const startedMembers = otherInitialMembers.flatMap(({ name, response }) =>
     response?.kind === "begun" ? [{ name, ...response }] : [],
   );
-  const ownDirectoryIdPerAgreement = startedMembers.map(({ agreement }) => agreement?.directories.get(ownMemberId));
+  const ownDirectoryIdPerAgreement = startedMembers.map(({ agreement }) =>
+    agreement?.directories.get(ownMemberId),
+  );
   const existingAgreement = startedMembers[ownDirectoryIdPerAgreement.indexOf(directoryId)]?.agreement;
   if (existingAgreement !== undefined) return { kind: "begin", agreement: existingAgreement, isNew: false };
   if (startedMembers.length > 0) {

@@ -21,7 +21,9 @@ export function areAllBackupsIgnored(
   { last: lastBackup, listedAt }: ListedBackups,
   ignoreUntil: number | undefined,
 ): boolean {
-  // A value of `--ignore-backups-until` in the future is not accepted, because it would also cover backups that are yet to be made. One exception: a value up to the time of the last backup is accepted even if that time lies in the future. The backup agent's clock may have been ahead.
+  // A value of `--ignore-backups-until` in the future is not accepted, because it would also cover backups
+  // that are yet to be made. One exception: a value up to the time of the last backup is accepted even if
+  // that time lies in the future. The backup agent's clock may have been ahead.
   return (
     lastBackup === undefined ||
     (ignoreUntil !== undefined &&
@@ -30,7 +32,10 @@ export function areAllBackupsIgnored(
   );
 }
 
-/** The results of an initial member's checks of `--backup-target` and `--initial-backup`. A field is missing if its check has not run yet. */
+/**
+ * The results of an initial member's checks of `--backup-target` and `--initial-backup`. A field is missing
+ * if its check has not run yet.
+ */
 export type BackupFindings = {
   readonly [Name in "backups" | "initialBackup"]?: QueryResponses[Name] | undefined;
 };
@@ -38,7 +43,9 @@ export type BackupFindings = {
 /**
  * Checks that `--backup-target` and `--initial-backup` allow bootstrapping a new cluster.
  *
- * The check must run before the member stores the initial members' agreement to bootstrap. After that, the member is bound to the new cluster. A member that fails the check must stay unbound, so that it can join the old cluster if that cluster comes back.
+ * The check must run before the member stores the initial members' agreement to bootstrap. After that, the
+ * member is bound to the new cluster. A member that fails the check must stay unbound, so that it can join
+ * the old cluster if that cluster comes back.
  *
  * @returns The next step, or `undefined` if a new cluster is allowed.
  */

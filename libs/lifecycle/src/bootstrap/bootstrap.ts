@@ -34,7 +34,9 @@ export function bootstrap(startInput: StartInput): Step {
   const backupCheckStep = checkBackupTarget(flags, responses);
   // Another initial member is about to create the bootstrap agreement, so this member waits for it.
   if (decision.kind === "wait" && missingNames.length === 0 && backupCheckStep === undefined) return wait();
-  // The cluster may have data even if all responding initial members are empty. Replacement members, or members that joined later, may hold the data. Such members are found by their leader notices (a running member's announcements of its term and leader).
+  // The cluster may have data even if all responding initial members are empty. Replacement members, or
+  // members that joined later, may hold the data. Such members are found by their leader notices (a running
+  // member's announcements of its term and leader).
   if (responses.notices === undefined) return ask({ about: "notices" });
   const earlierRun = findEarlierRun(
     startInput,
@@ -50,7 +52,9 @@ export function bootstrap(startInput: StartInput): Step {
       names: missingNames,
       mayLeaveOut: flags.explicitIds === undefined,
     });
-  // A problem with the backup target is reported only after all initial members have responded. An initial member that is still missing may have been restored from the backups in that target. It would need this member to form a majority.
+  // A problem with the backup target is reported only after all initial members have responded. An initial
+  // member that is still missing may have been restored from the backups in that target. It would need this
+  // member to form a majority.
   if (backupCheckStep !== undefined) return backupCheckStep;
   if (decision.kind !== "begin") return wait();
   // Each machine may have a different backup target, so the bootstrap waits until every initial member has
@@ -84,7 +88,9 @@ function findEarlierRun(
   initialMembers: readonly QueriedInitialMember[],
   notices: readonly PeerLeaderNotice[],
 ): EarlierRun | undefined {
-  // A leader notice is a running member's announcement of its term and leader. One may carry this member's own id: after two members have swapped their volumes, another machine runs under that id. Only the notice shows this, because this member sends no query to its own id.
+  // A leader notice is a running member's announcement of its term and leader. One may carry this member's
+  // own id: after two members have swapped their volumes, another machine runs under that id. Only the notice
+  // shows this, because this member sends no query to its own id.
   const isOwnIdRunningElsewhere = notices.some(({ sender }) => sender === ownMemberId);
   if (decision.kind === "has-run")
     return { ...decision, hasLostData: decision.hasLostData || isOwnIdRunningElsewhere };
@@ -105,7 +111,9 @@ function findEarlierRun(
 }
 
 function storeAgreement({ flags, directory: { record } }: StartInput, agreement: BootstrapAgreement): Step {
-  // The lineage's `mark` is a nonce that tells two clusters with the same id apart. It is needed only if the flags set the cluster id. Otherwise the cluster id is derived from the random ids of the data directories, and is unique already.
+  // The lineage's `mark` is a nonce that tells two clusters with the same id apart. It is needed only if the
+  // flags set the cluster id. Otherwise the cluster id is derived from the random ids of the data
+  // directories, and is unique already.
   const lineageNonce = flags.explicitIds && deriveLineageMark(agreement.directories);
   return write({
     ...record,
@@ -120,7 +128,8 @@ function beginAsAgreed(
   { clusterId, hasInitialBackup }: BootstrapAgreement,
 ): Step {
   if (hasInitialBackup !== true) return startFirstRun(startInput, { memberId, clusterId, origin: "founder" });
-  // `--initial-backup` is restored only into a data directory that took part in the bootstrap. So an initial member that later loses its disk never restores the backup again. It rejoins as a new member instead.
+  // `--initial-backup` is restored only into a data directory that took part in the bootstrap. So an initial
+  // member that later loses its disk never restores the backup again. It rejoins as a new member instead.
   return startInput.flags.hasInitialBackup === true
     ? { kind: "finish", work: "initial-backup" }
     : refuse({ kind: "needs-initial-backup" });

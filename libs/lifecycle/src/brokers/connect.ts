@@ -1,4 +1,5 @@
-// Each `connect...` function in this file returns the startup step that connects to the right brokers. It returns `undefined` if the process is connected to them already.
+// Each `connect...` function in this file returns the startup step that connects to the right brokers. It
+// returns `undefined` if the process is connected to them already.
 import type { Lineage } from "@quorate/lineage";
 import type { StartInput, BrokerNetwork } from "../inputs";
 import { successfulProbes, serverInfoQuery, safeUrlsToDial } from "../observations";
@@ -12,14 +13,20 @@ export function connectTo(target: BrokerNetwork, current: BrokerNetwork | undefi
 /** Connects a member that knows its cluster to that cluster's brokers. */
 export function connectAsMember(startInput: StartInput, identity: Identity): Step | undefined {
   const targetNetwork = networkForMember(startInput, identity);
-  // A member that may be a clone (started from a copied disk) dials only peers that have responded to its probe. Another peer may respond later, while the member waits to be healed. The member must then reconnect, so that its broker dials that peer too.
+  // A member that may be a clone (started from a copied disk) dials only peers that have responded to its
+  // probe. Another peer may respond later, while the member waits to be healed. The member must then
+  // reconnect, so that its broker dials that peer too.
   const hasNewlyAllowedPeer = startInput.network?.blockedUrls?.some(
     (url) => targetNetwork.blockedUrls?.includes(url) === false && targetNetwork.peers.includes(url),
   );
   return connectTo(targetNetwork, hasNewlyAllowedPeer === true ? undefined : startInput.network);
 }
 
-/** Connects a member that starts at a new address, and so may be a clone (started from a copied disk). The member first probes the peer URLs that it knows, because a clone must not dial the cluster that it was copied from. */
+/**
+ * Connects a member that starts at a new address, and so may be a clone (started from a copied disk). The
+ * member first probes the peer URLs that it knows, because a clone must not dial the cluster that it was
+ * copied from.
+ */
 export function connectAsPossibleClone(startInput: StartInput, identity: Identity): Step | undefined {
   if (startInput.responses.serverInfos === undefined) return ask(serverInfoQuery(startInput, identity));
   return connectAsMember(startInput, identity);
@@ -47,10 +54,13 @@ export function updateOwnBroker(
   { ancestors }: Lineage,
 ): Step | undefined {
   if (!flags.hasOwnBroker || network === undefined) return undefined;
-  // The member has just learned its cluster's ancestors: the clusters that it has replaced in recoveries. A member lacks them at first if it found its cluster through an incoming connection. The broker must announce the ancestors, so that returning members of those old clusters learn of the recovery.
+  // The member has just learned its cluster's ancestors: the clusters that it has replaced in recoveries. A
+  // member lacks them at first if it found its cluster through an incoming connection. The broker must
+  // announce the ancestors, so that returning members of those old clusters learn of the recovery.
   if (network.ancestors.length === 0 && ancestors.length > 0)
     return { kind: "connect", network: { ...network, ancestors } };
-  // If this cluster was cloned from copied disks, the flags that `member add` printed contain addresses of the original cluster's members. The broker must stop dialing those addresses.
+  // If this cluster was cloned from copied disks, the flags that `member add` printed contain addresses of
+  // the original cluster's members. The broker must stop dialing those addresses.
   const { peers, blockedUrls = [] } = network;
   const dialedUrls = [...flags.seedPeerUrls, ...peers].filter((url) => !blockedUrls.includes(url));
   const originalClusterUrls = vacatedUrls(directory.record.addresses).filter((url) =>

@@ -30,7 +30,11 @@ export function findCluster(startInput: StartInput): Step | undefined {
   return searchPeers(withoutCancelledBrokers(startInput), addresses.rejoin);
 }
 
-/** Finds the brokers for a member that must give up its data and join another cluster. That happens if a recovery has replaced the member's cluster, or if the recovery that created the member's cluster was cancelled. */
+/**
+ * Finds the brokers for a member that must give up its data and join another cluster. That happens if a
+ * recovery has replaced the member's cluster, or if the recovery that created the member's cluster was
+ * cancelled.
+ */
 export function findClusterToRejoin(startInput: StartInput): Step | undefined {
   if (!startInput.flags.hasOwnBroker) return connectTo(bootstrapNetwork(startInput), startInput.network);
   return searchPeers(withoutCancelledBrokers(startInput), startInput.directory.record.addresses.rejoin ?? []);
@@ -40,11 +44,17 @@ export function findClusterToRejoin(startInput: StartInput): Step | undefined {
  * Waits until a member of the cluster shows up on the external brokers of `--nats-url`. With such brokers, no
  * member listens at the addresses of `--join`, so the cluster can be found only by its name.
  */
-function waitForClusterOnExternalBrokers({ flags, responses: { notices }, elapsedMs }: StartInput): Step | undefined {
+function waitForClusterOnExternalBrokers({
+  flags,
+  responses: { notices },
+  elapsedMs,
+}: StartInput): Step | undefined {
   if (notices === undefined) return ask({ about: "notices" });
   if (notices.length === 0)
     return elapsedMs < flags.joinWaitMs ? wait() : refuse({ kind: "brokers-unanswered" });
-  // A separate raft-node must check for itself that its name is free. The leader can't, because it detects a duplicate name by comparing peer URLs, and separate raft-nodes have none. Without this check, this process would replace the running member of the same name when that member restarts.
+  // A separate raft-node must check for itself that its name is free. The leader can't, because it detects a
+  // duplicate name by comparing peer URLs, and separate raft-nodes have none. Without this check, this
+  // process would replace the running member of the same name when that member restarts.
   const isNameInUse = flags.isSeparateNode && notices.some(({ name }) => name === flags.name);
   return isNameInUse ? refuse({ kind: "name-in-use" }) : undefined;
 }
@@ -62,9 +72,11 @@ function searchPeers(startInput: StartInput, rejoinUrls: readonly string[] | und
   const isInitialMember = flags.whenEmpty === "found" && !flags.mustJoin && !isRejoining;
   if (network === undefined && (flags.mustJoin || isRejoining))
     return findClusterToJoin(startInput, urlsToProbe, isRejoining);
-  if (network === undefined && !isInitialMember && urlsToProbe.length > 0) return findViaInitialCluster(startInput, urlsToProbe);
+  if (network === undefined && !isInitialMember && urlsToProbe.length > 0)
+    return findViaInitialCluster(startInput, urlsToProbe);
 
-  if (responses.serverInfos === undefined) return ask({ about: "serverInfos", urls: urlsToProbe, purpose: "check" });
+  if (responses.serverInfos === undefined)
+    return ask({ about: "serverInfos", urls: urlsToProbe, purpose: "check" });
   if (responses.callers === undefined) return ask({ about: "callers" });
   const currentNetwork = network ?? bootstrapNetwork(startInput);
   const leaveRecoveryStep = leaveCancelledRecovery(startInput, currentNetwork, urlsToProbe);
@@ -78,12 +90,16 @@ function searchPeers(startInput: StartInput, rejoinUrls: readonly string[] | und
   const recoveredClusterServers = serverInfos.filter(
     ({ brokerCluster, ancestors }) => ancestors.length > 0 && brokerCluster === newestCluster.brokerCluster,
   );
-  // A running cluster was found that a recovery has created. This initial member stores that cluster's URLs, so that it never bootstraps an empty cluster. That holds even if the recovered cluster is down at the member's next start.
+  // A running cluster was found that a recovery has created. This initial member stores that cluster's URLs,
+  // so that it never bootstraps an empty cluster. That holds even if the recovered cluster is down at the
+  // member's next start.
   if (isInitialMember && recoveredClusterServers.length > 0)
     return write(withAddresses(directory.record, { rejoin: recoveredClusterServers.map(({ url }) => url) }));
   const generationsAhead = generationOf(newestCluster) - generationOf(currentNetwork);
   if (generationsAhead > 0) return connectTo(toNetwork(newestCluster, urlsToProbe), network);
-  // Initial members and rejoining members must not switch to the brokers of an older cluster. On those brokers, an initial member could bootstrap an empty cluster. A rejoining member could join the cluster that a recovery has replaced.
+  // Initial members and rejoining members must not switch to the brokers of an older cluster. On those
+  // brokers, an initial member could bootstrap an empty cluster. A rejoining member could join the cluster
+  // that a recovery has replaced.
   const maySwitchBrokers = generationsAhead === 0 || (!isInitialMember && !isRejoining);
   if (
     !maySwitchBrokers ||
@@ -91,7 +107,10 @@ function searchPeers(startInput: StartInput, rejoinUrls: readonly string[] | und
   )
     return connectTo(currentNetwork, network);
   if (network !== undefined && responses.notices === undefined) return ask({ about: "notices" });
-  return connectTo(responses.notices?.length ? currentNetwork : toNetwork(newestCluster, urlsToProbe), network);
+  return connectTo(
+    responses.notices?.length ? currentNetwork : toNetwork(newestCluster, urlsToProbe),
+    network,
+  );
 }
 
 /**
@@ -124,7 +143,8 @@ function findClusterToJoin(startInput: StartInput, urls: readonly string[], isRe
   const areAllFailuresFinal =
     problems.length > 0 && responses.serverInfos.every((probe) => !("problem" in probe) || probe.isPermanent);
   if (areAllFailuresFinal) return refuse({ kind: "join-refused", problems });
-  if (elapsedMs < flags.joinWaitMs) return wait({ kind: "join-silent", problems, token: requestedClusterName });
+  if (elapsedMs < flags.joinWaitMs)
+    return wait({ kind: "join-silent", problems, token: requestedClusterName });
   return refuse({ kind: "join-unanswered", problems });
 }
 
@@ -143,7 +163,11 @@ function findViaInitialCluster({ flags, responses }: StartInput, urls: readonly 
   return wait({ kind: "initial-cluster-silent", problems: responses.serverInfos.map(toUrlProblem) });
 }
 
-/** Sends a member back to the former cluster if the member waits to join a recovered cluster, but that recovery has been cancelled. A recovery counts as cancelled if two things hold: the former cluster has taken writes since the recovery, and no member of the recovered cluster runs any more. */
+/**
+ * Sends a member back to the former cluster if the member waits to join a recovered cluster, but that
+ * recovery has been cancelled. A recovery counts as cancelled if two things hold: the former cluster has
+ * taken writes since the recovery, and no member of the recovered cluster runs any more.
+ */
 function leaveCancelledRecovery(
   startInput: StartInput,
   currentNetwork: BrokerNetwork,
@@ -177,7 +201,11 @@ function leaveCancelledRecovery(
   });
 }
 
-/** Returns the input without any trace of the cluster that a cancelled recovery had created: its probe results and incoming connections are removed. Other members may still wait at that cluster's brokers. They would look like a newer cluster, so the members would keep each other from leaving it. */
+/**
+ * Returns the input without any trace of the cluster that a cancelled recovery had created: its probe results
+ * and incoming connections are removed. Other members may still wait at that cluster's brokers. They would
+ * look like a newer cluster, so the members would keep each other from leaving it.
+ */
 function withoutCancelledBrokers(startInput: StartInput): StartInput {
   const { responses } = startInput;
   if (cancelledRecovery(startInput) === undefined) return startInput;
@@ -215,7 +243,12 @@ function toUrlProblem(probe: PeerServerInfo | ServerInfoFailure): {
  */
 type BrokerIdentity = BrokerName & Partial<Pick<BrokerNetwork, "ancestors">>;
 
-/** Returns the generation of a cluster, which ranks clusters of the same name: a later cluster has a higher generation. The generation is the number of clusters that this one has replaced in recoveries (`ancestors`). It is 1 higher if the NATS cluster name has a cluster id as suffix, as after `--force-new-cluster` or a recovery. */
+/**
+ * Returns the generation of a cluster, which ranks clusters of the same name: a later cluster has a higher
+ * generation. The generation is the number of clusters that this one has replaced in recoveries
+ * (`ancestors`). It is 1 higher if the NATS cluster name has a cluster id as suffix, as after
+ * `--force-new-cluster` or a recovery.
+ */
 function generationOf({ cluster, brokerCluster, ancestors = [] }: BrokerIdentity): number {
   return ancestors.length + Number(brokerCluster !== cluster);
 }

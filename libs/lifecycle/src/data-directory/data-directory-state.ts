@@ -33,9 +33,16 @@ export interface DataDirectoryState {
   readonly anchorIds: MemberAndClusterIds | undefined;
   /** When `member` was created in, or moved into, the data directory. */
   readonly memberDirAddedAt: number;
-  /** When Quorate last ran in `member`. `undefined` if that is unknown, because copying the directory has reset the file times. */
+  /**
+   * When Quorate last ran in `member`. `undefined` if that is unknown, because copying the directory has
+   * reset the file times.
+   */
   readonly lastRanAt: number | undefined;
-  /** Whether every restored etcd database that was here at the last start has the restore marker. (Quorate writes that marker into a restored database when it starts from it.) If true, a restored database without the marker was put here after the last start. */
+  /**
+   * Whether every restored etcd database that was here at the last start has the restore marker. (Quorate
+   * writes that marker into a restored database when it starts from it.) If true, a restored database without
+   * the marker was put here after the last start.
+   */
   readonly marksRestores: boolean;
   readonly etcd: EtcdFiles;
   /** Quorate's own subdirectory. `undefined` if no takeover has begun here. */
@@ -55,7 +62,10 @@ export interface EtcdFiles {
         readonly snapshots: readonly LogEnd[];
       }
     | undefined;
-  /** The last log entry that etcd's data reflect. If a leader has just sent a snapshot, this entry lies beyond the end of etcd's log. `undefined` if the data can't be read. */
+  /**
+   * The last log entry that etcd's data reflect. If a leader has just sent a snapshot, this entry lies beyond
+   * the end of etcd's log. `undefined` if the data can't be read.
+   */
   readonly end: LogEnd | undefined;
   /**
    * Whether etcd's database has the restore marker. A Quorate member writes that marker into a restored
@@ -77,7 +87,10 @@ export interface TakeoverDirectory {
    * from etcd creates.
    */
   readonly hasMarker: boolean;
-  /** Whether this takeover from etcd has created its marker directory (`taken-over-ID`) in `member` at some time. If so, and the marker is gone, an operator has replaced `member`. */
+  /**
+   * Whether this takeover from etcd has created its marker directory (`taken-over-ID`) in `member` at some
+   * time. If so, and the marker is gone, an operator has replaced `member`.
+   */
   readonly expectsMarker: boolean;
   /** Whether the takeover from etcd has progressed so far that the member no longer needs etcd's files. */
   readonly hasData: boolean;
@@ -85,11 +98,17 @@ export interface TakeoverDirectory {
   /** Where etcd's data ended when the takeover began. */
   readonly logEndAtTakeover: LogEnd | undefined;
   readonly takenOverAt: number;
-  /** Whether the member has voted (made a Paxos promise) in the takeover's ballot. In that ballot, the members choose which member's etcd log the new cluster continues. */
+  /**
+   * Whether the member has voted (made a Paxos promise) in the takeover's ballot. In that ballot, the members
+   * choose which member's etcd log the new cluster continues.
+   */
   readonly hasPromised: boolean;
   /** Whether the takeover's ballot has chosen the member whose etcd log the new cluster continues. */
   readonly isLogChosen: boolean;
-  /** The last entry of etcd's log, for each subdirectory that contains this takeover's marker directory (`taken-over-ID`). Such a subdirectory is `member`, or a former `member` that an operator has renamed. */
+  /**
+   * The last entry of etcd's log, for each subdirectory that contains this takeover's marker directory
+   * (`taken-over-ID`). Such a subdirectory is `member`, or a former `member` that an operator has renamed.
+   */
   readonly markedLogEnds: readonly LogEnd[];
   /** When Quorate last ran with the data in this subdirectory. */
   readonly lastRanAt: number;

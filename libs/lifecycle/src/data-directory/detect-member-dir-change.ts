@@ -2,7 +2,10 @@ import { compareLogEnds } from "@quorate/lineage";
 import type { DataDirectoryState, TakeoverDirectory } from "./data-directory-state";
 import { hasIgnoredReplacement, wasRenamedByOperator } from "../migrations";
 
-/** What has happened to the subdirectory `member` of the data directory since the last start. As in etcd, an operator changes a member's data by replacing or removing that subdirectory. */
+/**
+ * What has happened to the subdirectory `member` of the data directory since the last start. As in etcd, an
+ * operator changes a member's data by replacing or removing that subdirectory.
+ */
 export type DirectoryVerdict =
   | { readonly kind: "unchanged" }
   /**
@@ -10,7 +13,10 @@ export type DirectoryVerdict =
    * (moved to another directory).
    */
   | { readonly kind: "outdated"; readonly change: DirectoryChange }
-  /** `member` was replaced, but an older release of Quorate didn't act on that and kept running with the former data. So this release ignores the replacement too. */
+  /**
+   * `member` was replaced, but an older release of Quorate didn't act on that and kept running with the
+   * former data. So this release ignores the replacement too.
+   */
   | { readonly kind: "ignored" }
   | { readonly kind: "refused"; readonly problem: DirectoryProblem };
 
@@ -26,7 +32,10 @@ export type DirectoryProblem =
   | { readonly kind: "mixed" }
   /** The takeover of etcd's data is unfinished, and etcd's files are gone. */
   | { readonly kind: "etcd-data-gone" }
-  /** etcd has run again in the middle of Quorate's takeover of its data. This member had already voted on which member's etcd log the cluster continues, and other members rely on that vote. */
+  /**
+   * etcd has run again in the middle of Quorate's takeover of its data. This member had already voted on
+   * which member's etcd log the cluster continues, and other members rely on that vote.
+   */
   | { readonly kind: "etcd-ran-during-takeover" }
   /** etcd and Quorate each have writes that the other lacks. The times are those of their last runs. */
   | { readonly kind: "diverged"; readonly etcdRanAt: number; readonly quorateRanAt: number };
@@ -77,14 +86,19 @@ function classifyNativeDirectory(
     state.marksRestores || state.etcd.placedAt > (state.lastRanAt ?? Infinity);
   if (isRestored && !state.etcd.hasRestoreMarker && isNewRestore()) return MIXED_FILES_VERDICT;
   const idsInData = state.anchorIds ?? storedIdentity;
-  // With `--force-new-cluster`, the cluster id in the data may differ from the one in `member.json`, because that flag changes the data first.
+  // With `--force-new-cluster`, the cluster id in the data may differ from the one in `member.json`, because
+  // that flag changes the data first.
   const hasSameIds =
     idsInData.memberId === storedIdentity.memberId &&
     (forceNewCluster || idsInData.clusterId === storedIdentity.clusterId);
   return hasSameIds ? UNCHANGED_VERDICT : REPLACED_VERDICT;
 }
 
-/** Classifies a data directory that was taken over from etcd. The data are in Quorate's own subdirectory. They stay valid as long as etcd's `member` directory contains the marker that the takeover put there (`taken-over-ID`). */
+/**
+ * Classifies a data directory that was taken over from etcd. The data are in Quorate's own subdirectory. They
+ * stay valid as long as etcd's `member` directory contains the marker that the takeover put there
+ * (`taken-over-ID`).
+ */
 function classifyTakenOver(
   state: DataDirectoryState,
   takeover: TakeoverDirectory,
@@ -146,7 +160,8 @@ function classifyEtcdFiles(state: DataDirectoryState, takeover: TakeoverDirector
 function classifyAfterEtcdRan({ etcd }: DataDirectoryState, takeover: TakeoverDirectory): DirectoryVerdict {
   if (takeover.hasData)
     return refused({ kind: "diverged", etcdRanAt: etcd.lastRanAt, quorateRanAt: takeover.lastRanAt });
-  // The takeover may start again from scratch only if this member has not yet voted on whose etcd log the cluster continues. Other members rely on such a vote (a Paxos promise).
+  // The takeover may start again from scratch only if this member has not yet voted on whose etcd log the
+  // cluster continues. Other members rely on such a vote (a Paxos promise).
   return takeover.hasPromised
     ? refused({ kind: "etcd-ran-during-takeover" })
     : { kind: "outdated", change: "etcd-ran-again" };

@@ -19,7 +19,10 @@ export interface AdmissionRequest {
 
 /** The leader's response to an {@link AdmissionRequest}. `why` is a text for the operator. */
 export type AdmissionVerdict =
-  /** The member may join. `lacksEntry` is true if the leader's log lacks the last committed entry of the member's old data (`committed` in the request). */
+  /**
+   * The member may join. `lacksEntry` is true if the leader's log lacks the last committed entry of the
+   * member's old data (`committed` in the request).
+   */
   | { readonly kind: "granted"; readonly clusterId: bigint; readonly lacksEntry?: boolean }
   | { readonly kind: "wait"; readonly why: string }
   /** The id was removed from the cluster. The member must ask with a new one. */
@@ -49,7 +52,11 @@ export type AdmissionRefusal =
   | { readonly kind: "name-taken"; readonly holder: NamedMember; readonly peerUrls: readonly string[] }
   | { readonly kind: "name-ambiguous"; readonly name: string }
   | { readonly kind: "url-taken"; readonly holder: NamedMember; readonly isUnresponsive: boolean }
-  /** The member list assigns the requester's peer URL to another member, `holder`, which now runs at a different address. The operator must correct the list, beginning with the member `first`. `runsAt` has that member's actual peer URLs. */
+  /**
+   * The member list assigns the requester's peer URL to another member, `holder`, which now runs at a
+   * different address. The operator must correct the list, beginning with the member `first`. `runsAt` has
+   * that member's actual peer URLs.
+   */
   | {
       readonly kind: "url-outdated";
       readonly holder: NamedMember;

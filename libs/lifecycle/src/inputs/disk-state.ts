@@ -25,7 +25,10 @@ export interface DiskState {
     "empty" | "unused-log" | "member" | "log-lost" | "other-files" | "half-restored" | "half-taken-over";
   /** What the member has stored about itself, such as its identity and its addresses. */
   readonly record: MemberRecord;
-  /** The member id and cluster id in the anchor file, a small file beside the Raft log. Only set for a raft-node that runs as a separate service. */
+  /**
+   * The member id and cluster id in the anchor file, a small file beside the Raft log. Only set for a
+   * raft-node that runs as a separate service.
+   */
   readonly anchor?: Pick<Identity, "memberId" | "clusterId"> | undefined;
   /**
    * Whether earlier data in this directory were quarantined (moved aside as unusable). Such a directory must

@@ -26,7 +26,10 @@ export interface PeerServerInfo extends BrokerName {
   readonly name: string;
   /** The earlier clusters that this member's cluster has replaced in recoveries. */
   readonly ancestors: readonly Ancestor[];
-  /** Set if the probed broker is this process's own broker. That can happen because a broker is reachable at more addresses than it advertises. */
+  /**
+   * Set if the probed broker is this process's own broker. That can happen because a broker is reachable at
+   * more addresses than it advertises.
+   */
   readonly isSelf?: boolean | undefined;
 }
 
@@ -58,7 +61,10 @@ export interface PeerGossip {
    * itself, and not just heard of it from a peer.
    */
   readonly rival?: OtherCluster | undefined;
-  /** The sender's split-brain report: the state of its own cluster. Set if a recovery has left that cluster in conflict with another one. */
+  /**
+   * The sender's split-brain report: the state of its own cluster. Set if a recovery has left that cluster in
+   * conflict with another one.
+   */
   readonly sideReport?: SideReport | undefined;
   /**
    * Set if a recovery created the sender's cluster, and the sender knows of no client write since that
@@ -67,7 +73,11 @@ export interface PeerGossip {
   readonly isUnused?: boolean | undefined;
 }
 
-/** A member's report about its own cluster, addressed to the other side of a possible split brain. The two sides are the *predecessor* (the cluster that a recovery has replaced) and the *successor* (the cluster that the recovery has created). The report is sent when they find each other. See `split-brain/`. */
+/**
+ * A member's report about its own cluster, addressed to the other side of a possible split brain. The two
+ * sides are the *predecessor* (the cluster that a recovery has replaced) and the *successor* (the cluster
+ * that the recovery has created). The report is sent when they find each other. See `split-brain/`.
+ */
 export interface SideReport {
   /**
    * The state of the sender's cluster.
@@ -86,11 +96,16 @@ export interface SideReport {
   readonly from: bigint;
   /** The id of the other cluster, to which the report is addressed. */
   readonly about: bigint;
-  /** When the operator ordered the recovery that this report refers to. If the operator has confirmed that recovery several times, this is the latest confirmation that the replaced cluster knows of. */
+  /**
+   * When the operator ordered the recovery that this report refers to. If the operator has confirmed that
+   * recovery several times, this is the latest confirmation that the replaced cluster knows of.
+   */
   readonly orderedAt: number;
 }
 
-/** Maps each state of a {@link SideReport} (a split-brain report) to the name that is sent over the network. */
+/**
+ * Maps each state of a {@link SideReport} (a split-brain report) to the name that is sent over the network.
+ */
 export const SIDE_STATE_NAMES: Readonly<Record<SideReport["state"], string>> = {
   outlived: "outlived",
   leaderless: "leaderless",
@@ -117,7 +132,10 @@ export interface OtherCluster {
   readonly isSuccessor: boolean;
   /** Set if neither of the two clusters was recovered from the other. */
   readonly isUnrelated?: boolean | undefined;
-  /** Set if the other cluster is no reason for this member to report itself as not ready. For example, the other cluster probably has no leader. */
+  /**
+   * Set if the other cluster is no reason for this member to report itself as not ready. For example, the
+   * other cluster probably has no leader.
+   */
   readonly mayBeIdle?: boolean | undefined;
   /**
    * Set if one of the two clusters runs on copied disks of the other, with the same ids. The value says
@@ -179,7 +197,11 @@ export type InitialMemberResponse =
     }
   | {
       readonly kind: "begun";
-      /** What the initial members agreed on at bootstrap: the cluster id and the ids of their data directories. `undefined` if the responder has not stored this agreement, because it was restored or joined later. */
+      /**
+       * What the initial members agreed on at bootstrap: the cluster id and the ids of their data
+       * directories. `undefined` if the responder has not stored this agreement, because it was restored or
+       * joined later.
+       */
       readonly agreement: BootstrapAgreement | undefined;
       /** How much data the responder has. `undefined` while it is still starting. */
       readonly copy: CopyStatus | undefined;

@@ -30,7 +30,10 @@ export type HostQuery =
     }
   | { readonly about: "callers" | "notices" | "members" | "voters" | "log" | "backups" | "initialBackup" }
   | { readonly about: "storedPeerUrls"; readonly self: bigint }
-  /** Asks the running members for their member lists. The members in `requiredIds` are asked even if they are not known to be running. */
+  /**
+   * Asks the running members for their member lists. The members in `requiredIds` are asked even if they are
+   * not known to be running.
+   */
   | { readonly about: "reports"; readonly requiredIds?: readonly bigint[] }
   | { readonly about: "initialMembers"; readonly self: bigint }
   /**
@@ -48,7 +51,10 @@ export type HostQuery =
       readonly peerIds: readonly bigint[];
       readonly clusterIdentity: ClusterIdentity;
     }
-  /** Reads a summary of this member's own data. `fork` is the log entry at which a recovery branched a new cluster off from this member's cluster. */
+  /**
+   * Reads a summary of this member's own data. `fork` is the log entry at which a recovery branched a new
+   * cluster off from this member's cluster.
+   */
   | { readonly about: "ownData"; readonly fromIndex: number | undefined; readonly fork?: LogEnd | undefined }
   | { readonly about: "diskSpace"; readonly part: Corruption["part"] };
 
@@ -67,18 +73,28 @@ export interface QueryResponses {
   readonly serverInfos: readonly (PeerServerInfo | ServerInfoFailure)[];
   /** The brokers that have dialed this process lately, and are not connected to it. */
   readonly callers: readonly BrokerName[];
-  /** The split-brain reports of other clusters. Members of those clusters include them when they try to connect to this process. There is no query for this field: the host fills it when it answers the query `callers`. */
+  /**
+   * The split-brain reports of other clusters. Members of those clusters include them when they try to
+   * connect to this process. There is no query for this field: the host fills it when it answers the query
+   * `callers`.
+   */
   readonly sideReports: readonly SideReport[];
   readonly initialMembers: readonly QueriedInitialMember[];
-  /** The leader notices (announcements of term and leader) of all members that run on the same brokers, whichever cluster they belong to. */
+  /**
+   * The leader notices (announcements of term and leader) of all members that run on the same brokers,
+   * whichever cluster they belong to.
+   */
   readonly notices: readonly PeerLeaderNotice[];
-  /** The member list, read with the confirmation of a majority. "unconfirmed" if no majority has confirmed it. */
+  /**
+   * The member list, read with the confirmation of a majority. "unconfirmed" if no majority has confirmed it.
+   */
   readonly members: MemberList | "unconfirmed";
   /** The member list as each running member has applied it. */
   readonly reports: readonly MemberReport[];
   /**
    * Whether this member has run before, according to its peers.
-   * - "has-founded": the member list shows no start of this member, but the member took part in the bootstrap with some data directory.
+   * - "has-founded": the member list shows no start of this member, but the member took part in the bootstrap
+   *   with some data directory.
    * - "unknown": no queried peer lists this member.
    */
   readonly runHistory: "has-run" | "has-founded" | "never-ran" | "unknown";
@@ -87,7 +103,10 @@ export interface QueryResponses {
   /** What the leader would respond to a request to join. */
   readonly dryRun: AdmissionVerdict;
   readonly ownData: OwnData | "unreadable";
-  /** The member id and the cluster id that this member's Raft log records, and the log's last entry. This query costs much less than the query `ownData`. `readAt` is when the log was read, in milliseconds since 1970. */
+  /**
+   * The member id and the cluster id that this member's Raft log records, and the log's last entry. This
+   * query costs much less than the query `ownData`. `readAt` is when the log was read, in milliseconds since 1970.
+   */
   readonly log:
     | {
         readonly memberId: bigint;
@@ -108,7 +127,10 @@ export interface QueryResponses {
   readonly diskSpace: { readonly problem: string | undefined };
   /** What `--backup-target` has under the name of this cluster. */
   readonly backups: ListedBackups | { readonly kind: "unreadable"; readonly problem: string };
-  /** The result of checking that `--initial-backup` is the newest backup. The result is "allowed" if the place that stores the backup has no later backups. Backups that the operator has chosen to ignore don't count. */
+  /**
+   * The result of checking that `--initial-backup` is the newest backup. The result is "allowed" if the place
+   * that stores the backup has no later backups. Backups that the operator has chosen to ignore don't count.
+   */
   readonly initialBackup: "allowed" | OldInitialBackup;
 }
 
@@ -167,15 +189,24 @@ export interface OwnData {
   /** The last entry that the member knows to be committed. */
   readonly committed: LogEnd;
   readonly revision: number;
-  /** The first revision that the log entries from index `fromIndex` on may have written. `fromIndex` is a parameter of the query. */
+  /**
+   * The first revision that the log entries from index `fromIndex` on may have written. `fromIndex` is a
+   * parameter of the query.
+   */
   readonly fromRevision: number | undefined;
   /** The last time at which the member saw an election or a write. */
   readonly lastSawLeaderAt?: number | undefined;
-  /** Whether the member is a learner both in the committed membership and in the membership at the end of its log. */
+  /**
+   * Whether the member is a learner both in the committed membership and in the membership at the end of its
+   * log.
+   */
   readonly isLearner?: boolean | undefined;
   /** Set if a recovery created the member's cluster, and the log has no client write since that recovery. */
   readonly isUnused?: boolean | undefined;
-  /** The log entry at which a recovered cluster branched off from this member's cluster. It is copied from the query. */
+  /**
+   * The log entry at which a recovered cluster branched off from this member's cluster. It is copied from the
+   * query.
+   */
   readonly fork?: LogEnd | undefined;
   /** Set if this member's log certainly lacks the entry `fork`, at which a recovered cluster branched off. */
   readonly lacksFork?: boolean | undefined;

@@ -51,8 +51,14 @@ export interface ReviewInput extends RunningMember {
   readonly responses: Partial<
     Pick<QueryResponses, "initialMembers" | "notices" | "serverInfos" | "callers" | "sideReports">
   >;
-  /** The leader notices (announcements of term and leader) of members that were restored to a different point in time. They are carried over from the previous periodic check. */
+  /**
+   * The leader notices (announcements of term and leader) of members that were restored to a different point
+   * in time. They are carried over from the previous periodic check.
+   */
   readonly otherRestores?: readonly PeerLeaderNotice[] | undefined;
-  /** For how many milliseconds this member has seen the brokers of another cluster without a break. The time is measured over the earlier periodic checks that returned `seesOtherBrokers`. */
+  /**
+   * For how many milliseconds this member has seen the brokers of another cluster without a break. The time
+   * is measured over the earlier periodic checks that returned `seesOtherBrokers`.
+   */
   readonly otherBrokersSeenMs: number;
 }

@@ -8,7 +8,10 @@ import type { QueryResponses } from "./queries";
 export interface StartInput {
   readonly flags: Flags;
   readonly directory: DiskState;
-  /** The host's responses to the queries that the startup logic has made so far. A field is missing if its query has not been made yet. */
+  /**
+   * The host's responses to the queries that the startup logic has made so far. A field is missing if its
+   * query has not been made yet.
+   */
   readonly responses: Partial<QueryResponses>;
   /** The names of all members that this process has seen running at any time since it started. */
   readonly seenMembers: readonly string[];
@@ -47,7 +50,11 @@ export interface BrokerNetwork extends BrokerName {
 /** How an attempt to take over etcd's data has ended. */
 export type TakeoverOutcome =
   | { readonly kind: "done" }
-  /** The other members use the cluster name `cluster`, so this member must switch to that name. Normally all members adopt the cluster name that sorts first. `gaveUpPreferredName` marks the exception: this member's cluster name sorted first, but the others did not adopt it. */
+  /**
+   * The other members use the cluster name `cluster`, so this member must switch to that name. Normally all
+   * members adopt the cluster name that sorts first. `gaveUpPreferredName` marks the exception: this member's
+   * cluster name sorted first, but the others did not adopt it.
+   */
   | { readonly kind: "renamed"; readonly cluster: string; readonly gaveUpPreferredName: boolean };
 
 /**
@@ -60,7 +67,8 @@ export interface RandomIds {
   /**
    * Two candidate ids for the cluster that `--force-new-cluster` creates.
    * - `renamed` is used if the cluster gets a new name.
-   * - `separated` is used if the cluster keeps its name. This id gives the brokers a different NATS cluster name, which keeps the former members away.
+   * - `separated` is used if the cluster keeps its name. This id gives the brokers a different NATS cluster
+   *   name, which keeps the former members away.
    */
   readonly clusterId: { readonly renamed: bigint; readonly separated: bigint };
 }

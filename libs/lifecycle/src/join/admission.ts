@@ -19,7 +19,10 @@ export function needsNewId(startInput: StartInput): boolean {
   return startInput.flags.mustJoin || hasAbandonedFormerId(startInput);
 }
 
-/** Whether the disk shows that the member has given up its former id, and so needs a new one. Unlike {@link needsNewId}, this ignores the flags. */
+/**
+ * Whether the disk shows that the member has given up its former id, and so needs a new one. Unlike
+ * {@link needsNewId}, this ignores the flags.
+ */
 export function hasAbandonedFormerId({ directory: { hasQuarantined, record } }: StartInput): boolean {
   return (
     hasQuarantined === true || hasRequestedId(record.membership) || record.addresses.rejoin !== undefined
@@ -31,7 +34,10 @@ export function hasAbandonedFormerId({ directory: { hasQuarantined, record } }: 
  *
  * @param clusterId The id of the cluster to join. It is known if a member has run in this directory before.
  */
-export function joinUnderNewId(startInput: StartInput, clusterId = startInput.flags.explicitIds?.clusterId): Step {
+export function joinUnderNewId(
+  startInput: StartInput,
+  clusterId = startInput.flags.explicitIds?.clusterId,
+): Step {
   const { directory, randomIds } = startInput;
   const { record } = directory;
   const id = findStoredId(startInput);
@@ -50,14 +56,19 @@ export function joinUnderNewId(startInput: StartInput, clusterId = startInput.fl
       ...refuse({ kind: "admission-refused", verdict: outcome.verdict }),
       record: { ...record, membership: { state: "blank" } },
     };
-  return startFirstRun(startInput, { memberId: id, clusterId: outcome.clusterId, origin: "joined" }, "admitted");
+  return startFirstRun(
+    startInput,
+    { memberId: id, clusterId: outcome.clusterId, origin: "joined" },
+    "admitted",
+  );
 }
 
 /** Returns the member id that an earlier step has stored in this directory, unless a new one is needed. */
 function findStoredId({ directory: { record }, responses: { admission } }: StartInput): bigint | undefined {
   const { membership, directoryId } = record;
   if (membership.state !== "joining" && membership.state !== "admitted") return undefined;
-  // A member record in the state "admitted" lacks a directory id only if files were lost. The member may then have voted under the stored member id already, and must not reuse that id.
+  // A member record in the state "admitted" lacks a directory id only if files were lost. The member may then
+  // have voted under the stored member id already, and must not reuse that id.
   if (membership.state === "admitted" && directoryId === undefined) return undefined;
   const isRemoved = admission?.kind === "expired" && admission.requestedId === membership.memberId;
   return isRemoved ? undefined : membership.memberId;
@@ -78,7 +89,8 @@ export function chooseRequestedRole(startInput: StartInput): RequestedRole {
       membership.state === "active" ||
       (flags.isSeparateNode && directory.hasQuarantined === true) ||
       flags.requestedRole === "return";
-    // After a site failover, a former member returns as a standby, even if the operator has removed it since. The member is at the site that failed, and that site should not get a vote back.
+    // After a site failover, a former member returns as a standby, even if the operator has removed it since.
+    // The member is at the site that failed, and that site should not get a vote back.
     return wasMember && isClusterFailedOver(startInput) ? "standby" : "voter";
   }
   return network?.isFromIncomingConnection === true ? "return" : flags.requestedRole;

@@ -33,7 +33,8 @@ export function startFirstRun(
     (idSource === "admitted" ? membership.state === "admitted" : !hasRequestedId(membership));
   if (!isIdentityStored) return storeIdentity(startInput, ids, idSource === "admitted");
   const lineage = lineageOf(record, clusterId);
-  // `--force-new-cluster` has no effect on a first run. The flag is still recorded as used, because it acts only once. Otherwise it would take effect at the next start.
+  // `--force-new-cluster` has no effect on a first run. The flag is still recorded as used, because it acts
+  // only once. Otherwise it would take effect at the next start.
   const usedForceFlag = flags.forceNewCluster ? { clusterId, token: flags.explicitCluster } : undefined;
   const warnings = usedForceFlag ? ([{ kind: "force-ignored", because: "joining" }] as const) : [];
   return (
@@ -60,7 +61,8 @@ function storeIdentity(startInput: StartInput, ids: FirstRunIds, isAdmitted: boo
     identity: { name: flags.name, cluster: network?.cluster ?? flags.cluster, ...ids, hasRun, peers },
     lineage: lineageOf(record, clusterId),
   };
-  // An initial member needn't ask its peers for the cluster's lineage, because it stored the lineage when it agreed to the bootstrap.
+  // An initial member needn't ask its peers for the cluster's lineage, because it stored the lineage when it
+  // agreed to the bootstrap.
   if (record.agreement !== undefined && !isAdmitted) return write(newRecord);
 
   if (responses.notices === undefined) return ask({ about: "notices" });
@@ -68,14 +70,17 @@ function storeIdentity(startInput: StartInput, ids: FirstRunIds, isAdmitted: boo
   // which restore point wins.
   if (haveDifferentRestorePoints(responses.notices)) return wait({ kind: "restored-apart" });
   const [trustedNotice, ...otherNotices] = trustedNotices(responses.notices, clusterId, isAdmitted);
-  // Two different clusters with this cluster id are running. This member got its member id from a member list, but can't tell which of the two clusters sent that list. So it waits.
+  // Two different clusters with this cluster id are running. This member got its member id from a member
+  // list, but can't tell which of the two clusters sent that list. So it waits.
   if (otherNotices.some((other) => !isOfCluster(other, trustedNotice!.lineage)))
     return wait({ kind: "two-clusters" });
   const lineage: Lineage = trustedNotice?.lineage ?? {
     ...newRecord.lineage!,
     ancestors: network?.ancestors ?? [],
   };
-  // If the cluster is a clone (started from copied disks), its member list still has the addresses of the original cluster. This member must not dial those. So it copies its peers' list of vacated (former) addresses.
+  // If the cluster is a clone (started from copied disks), its member list still has the addresses of the
+  // original cluster. This member must not dial those. So it copies its peers' list of vacated (former)
+  // addresses.
   const vacated = mergeVacated(responses.notices.filter((notice) => isOfCluster(notice, lineage)));
   return write(
     withAddresses({ ...newRecord, lineage }, { vacated: vacated.length > 0 ? vacated : undefined }),
@@ -83,7 +88,10 @@ function storeIdentity(startInput: StartInput, ids: FirstRunIds, isAdmitted: boo
   );
 }
 
-/** Returns the leader notices (running members' announcements of term and leader) from which a new member may copy its cluster's lineage. A notice qualifies if it may come from the cluster that gave the member its id. */
+/**
+ * Returns the leader notices (running members' announcements of term and leader) from which a new member may
+ * copy its cluster's lineage. A notice qualifies if it may come from the cluster that gave the member its id.
+ */
 function trustedNotices(
   notices: readonly PeerLeaderNotice[],
   clusterId: bigint,
@@ -95,7 +103,9 @@ function trustedNotices(
     return notices.filter(hasThisClusterId);
   const { notice: leaderNotice } = leaderLookup;
   if (isAdmitted) return [leaderNotice];
-  // The member got its id from a member list. That list may have come from another cluster with the same cluster id, whose leader no longer responds. That leader's followers still name it in their notices, so those notices are returned too.
+  // The member got its id from a member list. That list may have come from another cluster with the same
+  // cluster id, whose leader no longer responds. That leader's followers still name it in their notices, so
+  // those notices are returned too.
   const noticesNamingOtherLeader = notices.filter(
     (notice) => (notice.leader ?? leaderNotice.sender) !== leaderNotice.sender,
   );

@@ -29,8 +29,13 @@ function joinByPeerUrls(startInput: StartInput): Step {
   if (memberListOrStep === undefined) return wait({ kind: "member-id-unknown" });
   if ("kind" in memberListOrStep) return memberListOrStep;
   const ownListEntry = memberListOrStep.members.find(isSelf);
-  if (ownListEntry === undefined || hasEverStarted(ownListEntry)) return healOrRefuse(startInput, ownListEntry?.id);
-  return startFirstRun(startInput, { memberId: ownListEntry.id, clusterId: memberListOrStep.clusterId, origin: "joined" });
+  if (ownListEntry === undefined || hasEverStarted(ownListEntry))
+    return healOrRefuse(startInput, ownListEntry?.id);
+  return startFirstRun(startInput, {
+    memberId: ownListEntry.id,
+    clusterId: memberListOrStep.clusterId,
+    origin: "joined",
+  });
 }
 
 /** Joins a raft-node that knows its ids, after asking its peers whether it has run before. */
@@ -41,7 +46,9 @@ function joinById(
   const { flags, directory, responses, randomIds } = startInput;
   const { notices, runHistory } = responses;
   const startWithThisId = (): Step => startFirstRun(startInput, { memberId, clusterId, origin: "joined" });
-  // A stored identity means that a first start was interrupted. That start is resumed, unless the member has since run with another directory. That can happen if this volume was not mounted, so that the member used the empty mount point.
+  // A stored identity means that a first start was interrupted. That start is resumed, unless the member has
+  // since run with another directory. That can happen if this volume was not mounted, so that the member used
+  // the empty mount point.
   const isResumingFirstStart = directory.record.identity !== undefined;
   if (notices === undefined) return ask({ about: "notices" });
   const peerIds = notices.filter((notice) => isOfCluster(notice, { clusterId })).map(({ sender }) => sender);
@@ -58,13 +65,17 @@ function joinById(
     });
   if (runHistory === undefined)
     return ask({ about: "runHistory", self: memberId, peerIds, clusterIdentity: { clusterId } });
-  // An initial member stores a random directory id before the initial members agree to bootstrap. So if this member took part in the bootstrap ("has-founded") and this directory has no id, its original directory is lost.
+  // An initial member stores a random directory id before the initial members agree to bootstrap. So if this
+  // member took part in the bootstrap ("has-founded") and this directory has no id, its original directory is
+  // lost.
   const hasLostDirectory = runHistory === "has-founded" && directory.record.directoryId === undefined;
   if (runHistory === "has-run" || hasLostDirectory) return healOrRefuse(startInput, memberId);
   // While the cluster has no leader, it may need this member's vote to reach a majority.
   const isNeededForMajority = runHistory !== "unknown" && !notices.some(isFromLeader);
   if (!flags.autoHeal || isNeededForMajority || isResumingFirstStart) return startWithThisId();
-  // The member may have replaced itself before (`--auto-heal`), and then lost its data again under that newer id. To find out, it asks the leader whether it could rejoin under a new id. The leader grants this dry run if it knows the member's name.
+  // The member may have replaced itself before (`--auto-heal`), and then lost its data again under that newer
+  // id. To find out, it asks the leader whether it could rejoin under a new id. The leader grants this dry
+  // run if it knows the member's name.
   const outcome = requestAdmission(startInput, "dryRun", {
     id: randomIds.memberId,
     requestedRole: "return",
@@ -74,22 +85,29 @@ function joinById(
   return outcome.kind === "granted" ? joinUnderNewId(startInput) : startWithThisId();
 }
 
-/** Finds the id of a raft-node that was started without `--member-id`. It searches the member list, first for `initialMemberId`, and then for the peer URL that was given to `member add`. */
+/**
+ * Finds the id of a raft-node that was started without `--member-id`. It searches the member list, first for
+ * `initialMemberId`, and then for the peer URL that was given to `member add`.
+ */
 export function findOwnId(startInput: StartInput, initialMemberId?: bigint): Step {
   const { flags, responses } = startInput;
   const { notices, reports, runHistory } = responses;
   if (notices === undefined) return ask({ about: "notices" });
   if (reports === undefined)
     return ask({ about: "reports", requiredIds: notices.map(({ sender }) => sender) });
-  // A member list counts only if its cluster has sent a leader notice (an announcement of term and leader). This excludes a cluster that a failover has replaced, because `withoutReplacedClusters` has removed its notices.
+  // A member list counts only if its cluster has sent a leader notice (an announcement of term and leader).
+  // This excludes a cluster that a failover has replaced, because `withoutReplacedClusters` has removed its
+  // notices.
   const memberList = newestReport(
     reports.filter(({ clusterId }) => notices.some((notice) => isOfCluster(notice, { clusterId }))),
   );
   const ownListEntry =
     memberList?.members.find(({ id }) => id === initialMemberId) ??
     memberList?.members.find((member) => hasSamePeerUrlsAsFlags(startInput, member));
-  if (ownListEntry !== undefined && runHistory === "has-founded") return healOrRefuse(startInput, ownListEntry.id);
-  // If the peers can't say whether this member has run ("unknown"), `joinById` would assume a first start. But the peers that list this member may only have been slow to answer, so the member waits instead.
+  if (ownListEntry !== undefined && runHistory === "has-founded")
+    return healOrRefuse(startInput, ownListEntry.id);
+  // If the peers can't say whether this member has run ("unknown"), `joinById` would assume a first start.
+  // But the peers that list this member may only have been slow to answer, so the member waits instead.
   if (ownListEntry !== undefined && runHistory !== "unknown")
     return joinById(startInput, { memberId: ownListEntry.id, clusterId: memberList!.clusterId });
   if (ownListEntry === undefined && memberList !== undefined && notices.some(isFromLeader))
@@ -107,7 +125,9 @@ export function healOrRefuse(startInput: StartInput, formerId: bigint | undefine
   if (notices === undefined) return ask({ about: "notices" });
   // A cluster that a recovery created takes its former members back even without `--auto-heal`.
   if (startInput.flags.autoHeal || isClusterRecovered(startInput)) return joinUnderNewId(startInput);
-  // The brokers' name shows that the cluster comes from a recovery or from `--force-new-cluster`. Only the members' leader notices show from which. If there are none, the brokers may not have been connected yet, so the member waits and asks again.
+  // The brokers' name shows that the cluster comes from a recovery or from `--force-new-cluster`. Only the
+  // members' leader notices show from which. If there are none, the brokers may not have been connected yet,
+  // so the member waits and asks again.
   if (notices.length === 0 && isAtRenamedBrokers(startInput)) return wait();
   return refuse(
     formerId === undefined ? { kind: "not-listed" } : { kind: "has-run-before", memberId: formerId },
@@ -154,7 +174,9 @@ export function reportForAwaitedVoter(
   const majoritySize = majorityOf(voters.length);
   if (respondingVoters.includes(ownListEntry) || respondingVoters.length >= majoritySize) return undefined;
   const votersYetToStart = voters.filter((voter) => voter === ownListEntry || !hasEverStarted(voter));
-  return new Set([...respondingVoters, ...votersYetToStart]).size >= majoritySize ? newestMemberList : undefined;
+  return new Set([...respondingVoters, ...votersYetToStart]).size >= majoritySize
+    ? newestMemberList
+    : undefined;
 }
 
 /** Whether a listed member has ever started. A member publishes its client URLs at its first start. */

@@ -35,8 +35,11 @@ export function joinRestoredCluster(startInput: StartInput, ownId: bigint | unde
     ownId === undefined
       ? member.name === flags.name && (flags.isSeparateNode || hasSamePeerUrlsAsFlags(startInput, member))
       : member.id === ownId;
-  const ownListEntry = newestReport(reports.filter((report) => report.clusterId === clusterId))?.members.find(isSelf);
-  if (ownListEntry === undefined || notices.some(({ sender }) => sender === ownListEntry.id)) return undefined;
+  const ownListEntry = newestReport(reports.filter((report) => report.clusterId === clusterId))?.members.find(
+    isSelf,
+  );
+  if (ownListEntry === undefined || notices.some(({ sender }) => sender === ownListEntry.id))
+    return undefined;
   if (runHistory === undefined)
     return ask({
       about: "runHistory",

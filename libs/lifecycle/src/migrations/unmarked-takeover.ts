@@ -1,4 +1,5 @@
-// Old releases took over etcd's data without leaving a marker in etcd's subdirectory `member`. The two functions in this file classify the data directories that those releases left.
+// Old releases took over etcd's data without leaving a marker in etcd's subdirectory `member`. The two
+// functions in this file classify the data directories that those releases left.
 import { compareLogEnds, type LogEnd } from "@quorate/lineage";
 
 /**
@@ -16,7 +17,11 @@ export function wasRenamedByOperator(takeover: {
   );
 }
 
-/** Whether an old release has ignored that an operator replaced the `member` directory, and has kept running with the former data. (Those releases wrote no takeover marker, so they couldn't notice.) Switching to the replacement now would drop all writes made since it was put there. */
+/**
+ * Whether an old release has ignored that an operator replaced the `member` directory, and has kept running
+ * with the former data. (Those releases wrote no takeover marker, so they couldn't notice.) Switching to the
+ * replacement now would drop all writes made since it was put there.
+ */
 export function hasIgnoredReplacement(
   directory: { readonly memberDirAddedAt: number; readonly storedIdentity: object | undefined },
   takeover: { readonly hasOriginalTimes: boolean; readonly lastRanAt: number },

@@ -1,11 +1,15 @@
-// Functions that tell a starting member about other clusters. If one of them lacks information, it returns a `HostQuery`. The caller must run that query and call the function again.
+// Functions that tell a starting member about other clusters. If one of them lacks information, it returns a
+// `HostQuery`. The caller must run that query and call the function again.
 import { findAncestor, ANCESTORS_MAX, supersedes, type Lineage } from "@quorate/lineage";
 import type { StartInput, HostQuery } from "../inputs";
 import { lineageOf, vacatedUrls, type Identity } from "../record";
 import { successfulProbes, withoutOriginals } from "./server-infos";
 import { mustReactTo, toForeignMembers, selectSuccessors, type Successor } from "./successors";
 
-/** Returns the visible members of successor clusters: the clusters that a recovery has created to replace this member's cluster. They are sorted by relevance, and the caller reacts to the first one. */
+/**
+ * Returns the visible members of successor clusters: the clusters that a recovery has created to replace this
+ * member's cluster. They are sorted by relevance, and the caller reacts to the first one.
+ */
 export function findSuccessors(startInput: StartInput, identity: Identity): Successor[] | HostQuery {
   const { flags, directory, responses } = startInput;
   const { record } = directory;
@@ -44,8 +48,15 @@ export function hasSuccessorAtPeers(
   return selectSuccessors(toForeignMembers(successfulProbes(responses.serverInfos)), ownLineage).length > 0;
 }
 
-/** Checks whether this data directory is a copy of a running member's directory, and returns that member's peer URL if so. Only a probe can find that member, because its broker has the same server name and so won't connect to this one. The probe must run before this process starts to listen. */
-export function findRunningOriginal(startInput: StartInput, identity: Identity): string | undefined | HostQuery {
+/**
+ * Checks whether this data directory is a copy of a running member's directory, and returns that member's
+ * peer URL if so. Only a probe can find that member, because its broker has the same server name and so won't
+ * connect to this one. The probe must run before this process starts to listen.
+ */
+export function findRunningOriginal(
+  startInput: StartInput,
+  identity: Identity,
+): string | undefined | HostQuery {
   const { flags, directory, responses, network } = startInput;
   if (!flags.hasOwnBroker || network !== undefined) return undefined;
   const ownUrls = [...flags.peerUrls, ...(directory.record.addresses.own ?? [])];
@@ -98,7 +109,8 @@ export function isAtRenamedBrokers({ network }: StartInput): boolean {
 }
 
 /**
- * Returns the input without information about clusters that a recovery has replaced. Such information occurs only with external brokers, which the old and the new cluster share. Two things change:
+ * Returns the input without information about clusters that a recovery has replaced. Such information occurs
+ * only with external brokers, which the old and the new cluster share. Two things change:
  * - The leader notices of the replaced cluster are dropped.
  * - A raft-node's `--cluster-id`, which still names the original cluster, is replaced by the current id.
  */
@@ -131,7 +143,9 @@ function findSuccessorOfExplicitId({
     lineage !== undefined && findAncestor(lineage, explicitIds) !== undefined;
   if (record.membership.state !== "active")
     return responses.notices?.map(({ lineage }) => lineage).find(replacesExplicitId);
-  // A lineage lists at most `ANCESTORS_MAX` replaced clusters. After many recoveries, it may no longer list the cluster in `--cluster-id`. So a full list is accepted without that id. The member id still shows whether these are the right data.
+  // A lineage lists at most `ANCESTORS_MAX` replaced clusters. After many recoveries, it may no longer list
+  // the cluster in `--cluster-id`. So a full list is accepted without that id. The member id still shows
+  // whether these are the right data.
   const mayHaveDroppedOldClusterId = record.lineage?.ancestors.length === ANCESTORS_MAX && !forceNewCluster;
   return replacesExplicitId(record.lineage) || mayHaveDroppedOldClusterId ? record.lineage : undefined;
 }
@@ -141,7 +155,9 @@ function isSuperseded(
   { responses: { notices = [] }, directory }: StartInput,
 ): boolean {
   const knownLineages = [directory.record.notedSuccessor, ...notices.map((notice) => notice.lineage)];
-  // A cluster that has kept taking writes after a recovery is not replaced by that recovery. Its lineage records this in the field `outlived`. Some members of that cluster may not have the field yet, so a lineage that has it is preferred.
+  // A cluster that has kept taking writes after a recovery is not replaced by that recovery. Its lineage
+  // records this in the field `outlived`. Some members of that cluster may not have the field yet, so a
+  // lineage that has it is preferred.
   const bestInformedLineage =
     knownLineages.find(
       (candidate) => candidate?.outlived !== undefined && candidate.clusterId === lineage?.clusterId,

@@ -5,9 +5,15 @@ import { findOriginal, successfulProbes, withoutOriginals } from "./server-infos
 import { isOfCluster } from "./leaders";
 import { peerNotices } from "./peers";
 
-/** Another cluster of the same name. Successor clusters (those that a recovery created to replace this cluster) are handled separately. `where` is the peer URL or the name of a member of the other cluster. */
+/**
+ * Another cluster of the same name. Successor clusters (those that a recovery created to replace this
+ * cluster) are handled separately. `where` is the peer URL or the name of a member of the other cluster.
+ */
 export type ForeignCluster =
-  /** A cluster that this cluster has replaced in a recovery. If `yields` is true, the replaced cluster gives way: its members will join this cluster or stop serving. If false, the replaced cluster has kept serving. */
+  /**
+   * A cluster that this cluster has replaced in a recovery. If `yields` is true, the replaced cluster gives
+   * way: its members will join this cluster or stop serving. If false, the replaced cluster has kept serving.
+   */
   | { readonly kind: "predecessor"; readonly where: string; readonly yields: boolean }
   /**
    * Neither cluster has replaced the other. That includes the members that `--force-new-cluster` or a restore
@@ -74,7 +80,9 @@ function classifyForeignCluster(
   const { flags, cluster, lineage, record } = reviewInput;
   const isForeignClusterId = (clusterId: bigint): boolean =>
     flags.brokerClusterName(cluster, clusterId) === brokerName.brokerCluster;
-  // The cluster that a recovery has replaced sends its split-brain reports only to the members that it knows. A member that joined later gets no such report. It learns of the replaced cluster from a peer instead: the peer's leader notice carries the peer's reply to the report (state "used").
+  // The cluster that a recovery has replaced sends its split-brain reports only to the members that it knows.
+  // A member that joined later gets no such report. It learns of the replaced cluster from a peer instead:
+  // the peer's leader notice carries the peer's reply to the report (state "used").
   const hasPeerRepliedToPredecessor = peerNotices(reviewInput).some(
     ({ sideReport }) => sideReport?.state === "used" && isForeignClusterId(sideReport.about),
   );
@@ -82,7 +90,10 @@ function classifyForeignCluster(
   const ancestor = lineage.ancestors.find(({ clusterId }) => isForeignClusterId(clusterId));
   if (ancestor !== undefined) return { kind: "predecessor", where: location, yields: continuesLog(ancestor) };
 
-  // A server info (NATS `INFO`) doesn't say whether its cluster has a leader, so the code below guesses. If the other cluster consists of old members that `--force-new-cluster` or a restore has left behind, it can have a leader only if they are a majority. Otherwise the other cluster was itself forced or recovered, and has had a leader from its start.
+  // A server info (NATS `INFO`) doesn't say whether its cluster has a leader, so the code below guesses. If
+  // the other cluster consists of old members that `--force-new-cluster` or a restore has left behind, it can
+  // have a leader only if they are a majority. Otherwise the other cluster was itself forced or recovered,
+  // and has had a leader from its start.
   const foreignMemberNames = new Set(foreignServers.map((serverInfo) => serverInfo.name));
   const { forcedFrom } = record.addresses;
   if (forcedFrom !== undefined && forcedFrom.voters.length > 0 && isForeignClusterId(forcedFrom.clusterId)) {
@@ -90,7 +101,8 @@ function classifyForeignCluster(
     return { kind: "unrelated", where: location, mayHaveLeader };
   }
   const isForeignClusterNeverForcedOrRecovered = brokerName.brokerCluster === cluster;
-  // True if this cluster was restored, and the other cluster comes from a recovery. That recovery doesn't list this cluster as replaced, so it happened before the restore.
+  // True if this cluster was restored, and the other cluster comes from a recovery. That recovery doesn't
+  // list this cluster as replaced, so it happened before the restore.
   const precedesRestore =
     lineage.restoredIndex !== undefined && (foreignServers[0]?.ancestors.length ?? 0) > 0;
   const isLeftBehind = isForeignClusterNeverForcedOrRecovered || precedesRestore;

@@ -16,7 +16,10 @@ export interface PeerObservations {
    * created the other side.
    */
   readonly fencedBy: RecoveryId | undefined;
-  /** The recoveries that the peers report as void. Each was meant to replace this cluster, but this cluster has taken writes since the operator confirmed it. */
+  /**
+   * The recoveries that the peers report as void. Each was meant to replace this cluster, but this cluster
+   * has taken writes since the operator confirmed it.
+   */
   readonly outlived: readonly RecoveryId[];
   /** The other clusters of the same name that peers have seen, and that may have a leader. */
   readonly rivals: readonly OtherCluster[];
@@ -69,5 +72,7 @@ export function advertisedPeerUrls(reviewInput: ReviewInput): string[] {
  */
 export function listedUrls({ record, members }: Pick<RunningMember, "record" | "members">): string[] {
   const urlsInMemberList = members.flatMap(({ peerUrls }) => peerUrls);
-  return urlsInMemberList.length > 0 ? urlsInMemberList : [...(record.identity?.peers ?? []), ...(record.addresses.rejoin ?? [])];
+  return urlsInMemberList.length > 0
+    ? urlsInMemberList
+    : [...(record.identity?.peers ?? []), ...(record.addresses.rejoin ?? [])];
 }

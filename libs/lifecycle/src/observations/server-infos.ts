@@ -12,7 +12,11 @@ export function parseClusterIdSuffix({ cluster, brokerCluster }: BrokerName): bi
   return brokerCluster === cluster ? undefined : parseHexId(brokerCluster.slice(cluster.length + 1));
 }
 
-/** Drops the server infos that came from vacated addresses, the peer URLs that members have moved away from. If this cluster is a clone (started from copied disks), the original cluster answers at those URLs. A recovery or a split brain of the original doesn't concern the clone. */
+/**
+ * Drops the server infos that came from vacated addresses, the peer URLs that members have moved away from.
+ * If this cluster is a clone (started from copied disks), the original cluster answers at those URLs. A
+ * recovery or a split brain of the original doesn't concern the clone.
+ */
 export function withoutOriginals(
   serverInfos: readonly PeerServerInfo[],
   addresses: Addresses,

@@ -34,7 +34,10 @@ export interface ForeignMember {
 export interface Successor extends ForeignMember {
   /** Identifies the recovery that created the successor cluster. */
   readonly recovery: OtherSide;
-  /** The operator has accepted losing the writes that this member's cluster took up to this time. `undefined` if an old release made the recovery and recorded no time. */
+  /**
+   * The operator has accepted losing the writes that this member's cluster took up to this time. `undefined`
+   * if an old release made the recovery and recorded no time.
+   */
   readonly lossConfirmedUntil: number | undefined;
   /**
    * The branch point: the last entry of this cluster's log that the recovery carried over into the successor
@@ -56,7 +59,11 @@ export interface Successor extends ForeignMember {
    *   first revision always counts as "unknown", because its recovery can't be cancelled.
    */
   readonly beganWith: "predecessor-log" | "common-ancestor" | "unknown";
-  /** Whether the recovery may have been meant to replace not this member's cluster, but another one with the same id. That is possible if the recovery knew only the id of the cluster to replace, or knew that cluster only from a backup. */
+  /**
+   * Whether the recovery may have been meant to replace not this member's cluster, but another one with the
+   * same id. That is possible if the recovery knew only the id of the cluster to replace, or knew that
+   * cluster only from a backup.
+   */
   readonly mayTargetOtherCluster: boolean;
 }
 
@@ -69,9 +76,13 @@ export function toForeignMembers(serverInfos: readonly PeerServerInfo[]): Foreig
 }
 
 /**
- * Returns those `members` that belong to a successor cluster, one that a recovery has created to replace the cluster `ownLineage`.
+ * Returns those `members` that belong to a successor cluster, one that a recovery has created to replace the
+ * cluster `ownLineage`.
  *
- * Members of the newest cluster come first. Within a cluster, members are sorted by when the operator last confirmed the recovery, as far as each member knows, latest first. A recovery is void if `ownLineage` has taken writes after it. Members of such a recovery's cluster come last, so that they don't hide a recovery that still needs a reaction.
+ * Members of the newest cluster come first. Within a cluster, members are sorted by when the operator last
+ * confirmed the recovery, as far as each member knows, latest first. A recovery is void if `ownLineage` has
+ * taken writes after it. Members of such a recovery's cluster come last, so that they don't hide a recovery
+ * that still needs a reaction.
  */
 export function selectSuccessors(members: readonly ForeignMember[], ownLineage: Lineage): Successor[] {
   const successors = members
@@ -90,7 +101,11 @@ export function selectSuccessors(members: readonly ForeignMember[], ownLineage: 
   );
 }
 
-/** Whether this cluster must react to a successor cluster, which claims to replace it. The claim is ignored only if two things hold: an operator has restored this cluster on purpose, and the recovery may have been meant for a different cluster with the same id. */
+/**
+ * Whether this cluster must react to a successor cluster, which claims to replace it. The claim is ignored
+ * only if two things hold: an operator has restored this cluster on purpose, and the recovery may have been
+ * meant for a different cluster with the same id.
+ */
 export function mustReactTo(
   { mayTargetOtherCluster }: Successor,
   { etcdRestore }: MemberRecord,
@@ -112,7 +127,9 @@ function toSuccessor(member: ForeignMember, ownAsAncestor: Ancestor, ownLineage:
     recovery: { ...recoveryIdOf(lineage), nextRevision: lineage.ancestors[0]?.nextRevision },
     lossConfirmedUntil: ownAsAncestor.replacedAt,
     fork: ownAsAncestor.fork,
-    // The successor cluster may result from several recoveries in a row. A later recovery may have started from a backup or another copy, and so have begun a new log. Therefore the successor continues this cluster's log only if it was made directly from this cluster's data.
+    // The successor cluster may result from several recoveries in a row. A later recovery may have started
+    // from a backup or another copy, and so have begun a new log. Therefore the successor continues this
+    // cluster's log only if it was made directly from this cluster's data.
     continuesLog: isSourceOf(lineage, ownAsAncestor) && continuesLog(ownAsAncestor),
     isFailover: ownAsAncestor.isFailover === true,
     beganWith: classifyInitialData(lineage, ownAsAncestor, ownLineage),

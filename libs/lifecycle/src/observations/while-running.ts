@@ -16,11 +16,17 @@ import {
 } from "./successors";
 import { observeVoters, type VoterObservations } from "./voters";
 
-/** What a running member observes of its peers and of other clusters in one of its periodic checks. The fields are the same whether the member uses an embedded broker or external brokers. */
+/**
+ * What a running member observes of its peers and of other clusters in one of its periodic checks. The fields
+ * are the same whether the member uses an embedded broker or external brokers.
+ */
 export interface Observations {
   readonly peers: PeerObservations;
   readonly voters: VoterObservations;
-  /** The visible members of successor clusters: the clusters that a recovery has created to replace this one. They are sorted by relevance, and this member reacts to the first one. */
+  /**
+   * The visible members of successor clusters: the clusters that a recovery has created to replace this one.
+   * They are sorted by relevance, and this member reacts to the first one.
+   */
   readonly successorClusterMembers: readonly Successor[];
   /**
    * A member of a cluster that claims to have replaced this one in a recovery. The claim is ignored, because
@@ -31,11 +37,18 @@ export interface Observations {
   readonly sideReports: readonly ReceivedSideReport[];
   readonly foreignClusterOnSameBrokers: ForeignCluster | undefined;
   readonly foreignClusterOnOtherBrokers: ForeignCluster | undefined;
-  /** An unrelated cluster of the same name that a peer has detected. This is never the other side of a split brain. (A peer may wrongly call that side unrelated, until the peer has received that side's split-brain report.) */
+  /**
+   * An unrelated cluster of the same name that a peer has detected. This is never the other side of a split
+   * brain. (A peer may wrongly call that side unrelated, until the peer has received that side's split-brain
+   * report.)
+   */
   readonly thirdCluster: OtherCluster | undefined;
   /** The addresses at which this member's own broker answers. */
   readonly selfUrls: readonly string[];
-  /** The only addresses that the broker may dial. Set only while this member may be a clone (started from a copied disk). */
+  /**
+   * The only addresses that the broker may dial. Set only while this member may be a clone (started from a
+   * copied disk).
+   */
   readonly safeUrls: readonly string[] | undefined;
 }
 
@@ -49,7 +62,10 @@ export interface ReceivedSideReport extends SideReport {
   readonly where: string | undefined;
   /** Whether a member that leaves this cluster would find the sender's cluster. */
   readonly canBeJoined: boolean;
-  /** Whether the sender's cluster receives all leader notices of this cluster. That is so if both clusters share external brokers. */
+  /**
+   * Whether the sender's cluster receives all leader notices of this cluster. That is so if both clusters
+   * share external brokers.
+   */
   readonly readsNotices: boolean;
 }
 

@@ -9,7 +9,12 @@ export function describeExtraWrites(data: QueryResponses["ownData"], fromRevisio
   return data === "unreadable" ? {} : { fromRevision, toRevision: data.revision };
 }
 
-/** Checks whether this member's retired data (intact, but barred from voting) have writes that are missing in the cluster that the member is about to join. If they may have, returns the step that records those writes. The check is needed because the member may join a different cluster than the one that caused its data to be retired. */
+/**
+ * Checks whether this member's retired data (intact, but barred from voting) have writes that are missing in
+ * the cluster that the member is about to join. If they may have, returns the step that records those writes.
+ * The check is needed because the member may join a different cluster than the one that caused its data to be
+ * retired.
+ */
 export function recordExtraWrites(
   { directory: { record }, responses }: StartInput,
   retirement: Retired,
@@ -33,7 +38,11 @@ export function recordExtraWrites(
   return write({ ...record, retirement: { ...retirement, extraWrites: describeExtraWrites(ownData) } });
 }
 
-/** If the recovery that created this member's cluster was cancelled, returns the data from which that recovery started. The member has no other writes, because a recovery is cancelled only if its cluster has taken none. */
+/**
+ * If the recovery that created this member's cluster was cancelled, returns the data from which that recovery
+ * started. The member has no other writes, because a recovery is cancelled only if its cluster has taken
+ * none.
+ */
 function sourcesIfCancelled({ cancellation }: MemberRecord, ownLineage: Lineage): Copy[] {
   if (cancellation.state !== "cancelled" || cancellation.recovery.clusterId !== ownLineage.clusterId)
     return [];

@@ -60,7 +60,9 @@ function quarantineLog(startInput: StartInput, identity: Identity, dataProblem: 
   if (outcome.kind === "pending") return outcome.step;
   if (outcome.kind === "refused")
     return refuse({ kind: "healing-refused", verdict: outcome.verdict, dataProblem });
-  // The stored identity survives the quarantine, so it is updated first, in two ways. `hasRun` is set, which tells later starts that the empty directory means lost data. Peers that must not be dialed are removed, because the list that blocks them now is moved away with the data.
+  // The stored identity survives the quarantine, so it is updated first, in two ways. `hasRun` is set, which
+  // tells later starts that the empty directory means lost data. Peers that must not be dialed are removed,
+  // because the list that blocks them now is moved away with the data.
   const peers = identity.peers.filter((url) => network?.blockedUrls?.includes(url) !== true);
   if (flags.explicitIds === undefined && (!identity.hasRun || peers.length < identity.peers.length))
     return write({ ...record, identity: { ...identity, hasRun: true, peers } });

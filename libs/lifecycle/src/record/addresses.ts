@@ -13,7 +13,10 @@ export interface Addresses {
    * member's data are moved aside (quarantined), and are dropped once the member runs.
    */
   readonly rejoin?: readonly string[] | undefined;
-  /** The peer URLs of the members that the cluster had before a recovery. The broker keeps dialing them. A former member with an empty disk then learns of this cluster, and doesn't bootstrap an empty one. */
+  /**
+   * The peer URLs of the members that the cluster had before a recovery. The broker keeps dialing them. A
+   * former member with an empty disk then learns of this cluster, and doesn't bootstrap an empty one.
+   */
   readonly formerPeers?: readonly string[] | undefined;
   /**
    * The peer URLs of all peers in the cluster that a recovery has replaced. During a split brain, the member
@@ -25,7 +28,11 @@ export interface Addresses {
    * the original cluster may still run at these URLs.
    */
   readonly vacated?: readonly VacatedAddress[] | undefined;
-  /** The cluster that this member has left by running `--force-new-cluster`. Set only if the new cluster kept the name. `voters` are the old cluster's voters, including this member. The other voters may still be serving. */
+  /**
+   * The cluster that this member has left by running `--force-new-cluster`. Set only if the new cluster kept
+   * the name. `voters` are the old cluster's voters, including this member. The other voters may still be
+   * serving.
+   */
   readonly forcedFrom?: { readonly clusterId: bigint; readonly voters: readonly Voter[] } | undefined;
 }
 
@@ -44,7 +51,11 @@ export function vacatedUrls({ vacated = [] }: Addresses): string[] {
   return vacated.map(({ url }) => url);
 }
 
-/** Whether this member's data may be a clone: a copy of a disk from a cluster that still runs. A clone can't be told from a member that has moved to a new address. So this is true after any member has changed its address, until the member list has the new addresses. */
+/**
+ * Whether this member's data may be a clone: a copy of a disk from a cluster that still runs. A clone can't
+ * be told from a member that has moved to a new address. So this is true after any member has changed its
+ * address, until the member list has the new addresses.
+ */
 export function mayBeClone({ vacated = [] }: Addresses): boolean {
   return vacated.length > 0;
 }

@@ -1,4 +1,5 @@
-// Functions that change a member record. The lifecycle's decisions use them, and so do the code that carries out those decisions and the simulation tests.
+// Functions that change a member record. The lifecycle's decisions use them, and so do the code that carries
+// out those decisions and the simulation tests.
 import { ANCESTORS_MAX, type Lineage, type RecoveryId } from "@quorate/lineage";
 import type { Addresses } from "./addresses";
 import type { Identity } from "./identity";
@@ -20,7 +21,10 @@ export type RecordChange =
   | { readonly kind: "check-cancellation"; readonly predecessorUrls: readonly string[] }
   | { readonly kind: "note-successor"; readonly successor: Lineage }
   | { readonly kind: "set-addresses"; readonly addresses: Addresses }
-  /** The member has found a leader. That proves that the cluster lists this member. It also proves that no failover proposed to this member has replaced the cluster. */
+  /**
+   * The member has found a leader. That proves that the cluster lists this member. It also proves that no
+   * failover proposed to this member has replaced the cluster.
+   */
   | { readonly kind: "found-leader" };
 
 export function applyChange(record: MemberRecord, change: RecordChange): MemberRecord {
@@ -35,7 +39,9 @@ export function applyChange(record: MemberRecord, change: RecordChange): MemberR
     }
     case "fence": {
       const { own: ownLineage, otherSide } = change;
-      // This cluster stops serving, so gateways and backups must prefer the other side of the split brain. But they prefer this cluster as long as its `outlived` list marks the other side's recovery as void. So that entry is removed from the list.
+      // This cluster stops serving, so gateways and backups must prefer the other side of the split brain.
+      // But they prefer this cluster as long as its `outlived` list marks the other side's recovery as void.
+      // So that entry is removed from the list.
       const outlivedRecoveries = ownLineage.outlived?.filter(
         ({ clusterId }) => clusterId !== otherSide.clusterId,
       );

@@ -20,7 +20,10 @@ export type RecordStates = { readonly [Machine in MachineName]: MemberRecord[Mac
 
 type Invariant = readonly [rule: string, holds: (record: MemberRecord) => boolean];
 
-/** For each state machine of the member record, the invariant that must hold when it enters a state. An invariant is checked only on entry, because an operator may change the files later. */
+/**
+ * For each state machine of the member record, the invariant that must hold when it enters a state. An
+ * invariant is checked only on entry, because an operator may change the files later.
+ */
 const ENTRY_INVARIANTS: {
   readonly [Machine in MachineName]: Partial<Record<RecordStates[Machine], Invariant>>;
 } = {
@@ -83,7 +86,11 @@ export function checkTransitions(before: RecordStates, after: RecordStates, reco
     const isAllowedTransition = transitions.some(
       ([sources, target]) => target === newState && sources.includes(oldState),
     );
-    invariant(isAllowedTransition, "a record changes only as its tables allow", { machine, from: oldState, to: newState });
+    invariant(isAllowedTransition, "a record changes only as its tables allow", {
+      machine,
+      from: oldState,
+      to: newState,
+    });
     const entryInvariant = (ENTRY_INVARIANTS[machine] as Partial<Record<string, Invariant>>)[newState];
     if (entryInvariant === undefined) continue;
     const [rule, holds] = entryInvariant;

@@ -14,7 +14,11 @@ export interface Identity {
   readonly hasRun: boolean;
   /** The last known peer URLs of the other members. */
   readonly peers: readonly string[];
-  /** Set if the last start had `--force-new-cluster`. `token` is the `--initial-cluster-token` of that start. `clusterId` is the id of the cluster that the flag creates. Once the flag has taken effect, that id equals the `clusterId` of this identity. */
+  /**
+   * Set if the last start had `--force-new-cluster`. `token` is the `--initial-cluster-token` of that start.
+   * `clusterId` is the id of the cluster that the flag creates. Once the flag has taken effect, that id
+   * equals the `clusterId` of this identity.
+   */
   readonly forced?: { readonly clusterId: bigint; readonly token?: string | undefined } | undefined;
 }
 

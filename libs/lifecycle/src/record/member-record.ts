@@ -5,7 +5,8 @@
  * one recovery may at the same time be retired by the next, or be a side of a split brain. The rest of the
  * record is plain data without states.
  *
- * The record is stored as it is, so its field names are a format: see `MEMBER_RECORD_SCHEMA` in libs/member-directory.
+ * The record is stored as it is, so its field names are a format: see `MEMBER_RECORD_SCHEMA` in
+ * libs/member-directory.
  */
 import type { Lineage } from "@quorate/lineage";
 import type { Addresses } from "./addresses";
@@ -50,9 +51,16 @@ export interface MemberRecord {
    */
   readonly agreement?: BootstrapAgreement | undefined;
   readonly addresses: Addresses;
-  /** The lineage of a successor cluster: one that a recovery created to replace this member's cluster. A running member stores it when it sees that cluster on external brokers. The next start needs it, because with external brokers it can't find that cluster by probing peer URLs. */
+  /**
+   * The lineage of a successor cluster: one that a recovery created to replace this member's cluster. A
+   * running member stores it when it sees that cluster on external brokers. The next start needs it, because
+   * with external brokers it can't find that cluster by probing peer URLs.
+   */
   readonly notedSuccessor?: Lineage | undefined;
-  /** For each site failover that was proposed to this member, the id of the cluster that it would create. Such a cluster may exist already, so the next failover replaces these clusters too. */
+  /**
+   * For each site failover that was proposed to this member, the id of the cluster that it would create. Such
+   * a cluster may exist already, so the next failover replaces these clusters too.
+   */
   readonly proposedFailovers?: readonly bigint[] | undefined;
   readonly etcdRestore: EtcdRestore;
 }
@@ -64,9 +72,16 @@ export interface EtcdRestore {
    * restored these data on purpose, so the member doesn't give them up to join the recovered cluster.
    */
   readonly revivedClusterId?: bigint | undefined;
-  /** Set if every restored etcd database that was here at the last start has Quorate's restore marker. A restored database without the marker is then known to have been put here after that start. */
+  /**
+   * Set if every restored etcd database that was here at the last start has Quorate's restore marker. A
+   * restored database without the marker is then known to have been put here after that start.
+   */
   readonly isMarked?: boolean | undefined;
-  /** The modification time of the restored etcd database, in milliseconds. It identifies a file-level backup of that database that was made before Quorate wrote its restore marker. Without this time, such a copy would be mistaken for a new restore. */
+  /**
+   * The modification time of the restored etcd database, in milliseconds. It identifies a file-level backup
+   * of that database that was made before Quorate wrote its restore marker. Without this time, such a copy
+   * would be mistaken for a new restore.
+   */
   readonly writtenAt?: number | undefined;
 }
 

@@ -1,10 +1,16 @@
 import type { Lineage } from "@quorate/lineage";
 import type { StateMachine } from "./state-machine";
 
-/** How far the member has come in switching its data to a cluster that a recovery created. Only used if that cluster continues the member's Raft log. */
+/**
+ * How far the member has come in switching its data to a cluster that a recovery created. Only used if that
+ * cluster continues the member's Raft log.
+ */
 export type Recovery =
   | { readonly state: "none" }
-  /** The cluster id in the data is being changed. `order` is the stored instruction for that change. A starting member finishes the change before anything else, and then enters the state `next`. */
+  /**
+   * The cluster id in the data is being changed. `order` is the stored instruction for that change. A
+   * starting member finishes the change before anything else, and then enters the state `next`.
+   */
   | { readonly state: "applying"; readonly order: RecoveryIntent; readonly next: "none" | "following" }
   /**
    * The data now have the new cluster's id, but that cluster's member list may lack this member. So the
@@ -40,7 +46,10 @@ export interface RecoveryIntent {
   readonly mayBeUnlisted?: boolean | undefined;
 }
 
-/** The allowed transitions of {@link Recovery}. The member on which `quorate recover` runs never enters "applying". That command stores its instruction in a separate file, and not in the member record. */
+/**
+ * The allowed transitions of {@link Recovery}. The member on which `quorate recover` runs never enters
+ * "applying". That command stores its instruction in a separate file, and not in the member record.
+ */
 export const RECOVERY_TRANSITIONS: StateMachine<Recovery> = [
   [["none", "following"], "applying", "it meets a successor, or is the source of a failover"],
   [["applying"], "following", "done, and it may be unlisted"],

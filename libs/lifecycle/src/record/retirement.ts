@@ -28,7 +28,10 @@ export type RetirementCause =
    */
   | { readonly state: "diverged"; readonly fromIndex?: number | undefined }
   | { readonly state: "removed" }
-  /** The member must join another cluster, for one of two reasons. Either a recovery has replaced its cluster. Or the recovery that created its cluster was cancelled, so that the member returns to the former cluster. */
+  /**
+   * The member must join another cluster, for one of two reasons. Either a recovery has replaced its cluster.
+   * Or the recovery that created its cluster was cancelled, so that the member returns to the former cluster.
+   */
   | { readonly state: "replaced" };
 
 /**

@@ -1,7 +1,10 @@
 import type { Ancestor, RecoveryId } from "@quorate/lineage";
 import type { StateMachine } from "./state-machine";
 
-/** Whether the member is in a split brain. A split brain involves two clusters: one that a recovery created, and the one that it was meant to replace. Each has writes that the other lacks. */
+/**
+ * Whether the member is in a split brain. A split brain involves two clusters: one that a recovery created,
+ * and the one that it was meant to replace. Each has writes that the other lacks.
+ */
 export type SplitBrain = { readonly state: "none" } | Side;
 
 /** What a member stores about its own side of a split brain. */

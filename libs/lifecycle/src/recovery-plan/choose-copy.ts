@@ -22,7 +22,10 @@ export function chooseCopy(
   return "kind" in choiceOrStep ? { ...choiceOrStep, survey } : choiceOrStep;
 }
 
-/** Checks that the cluster has really lost its quorum. If so, returns the survey: what was found of the cluster's members and backups. Otherwise returns a query or a refusal. */
+/**
+ * Checks that the cluster has really lost its quorum. If so, returns the survey: what was found of the
+ * cluster's members and backups. Otherwise returns a query or a refusal.
+ */
 function confirmQuorumLoss({ responses }: RecoveryInput, isFenced: boolean): Survey | RecoveryStep {
   if (responses.survey === undefined) return ask({ about: "survey" });
   const survey = responses.laterSurvey ?? responses.survey;
@@ -64,7 +67,8 @@ function pickCopy(
     );
 
   const unqueriedMemberNames = unreadableSources.filter(({ mayRun }) => mayRun).map(({ name }) => name);
-  // In a split brain, the processes at the addresses in the member list may belong to the other side. So on the fenced side, the recovery goes on even if they could not be queried.
+  // In a split brain, the processes at the addresses in the member list may belong to the other side. So on
+  // the fenced side, the recovery goes on even if they could not be queried.
   if (unqueriedMemberNames.length > 0 && requestedCopyName === undefined && !isFenced)
     return refuse({ kind: "members-not-asked", members: unqueriedMemberNames, chosen: chosenCopy.name });
   if (
@@ -112,7 +116,11 @@ function assignDirectory(
   return { survey, chosen, directory, member, isInPlace: canContinueLogInPlace, otherSide };
 }
 
-/** Finds the other side of a split brain among the members that `quorate recover` has queried. This is needed if the local member has been stopped since the failover, because it has then recorded no split brain itself. */
+/**
+ * Finds the other side of a split brain among the members that `quorate recover` has queried. This is needed
+ * if the local member has been stopped since the failover, because it has then recorded no split brain
+ * itself.
+ */
 function findOtherSide({ copies }: Survey, chosen: SurveyedCopy): Ancestor | undefined {
   const otherLineage = copies.find(
     ({ memberId, lineage }) => memberId !== undefined && !isSameCluster(lineage, chosen.lineage),

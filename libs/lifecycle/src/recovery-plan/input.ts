@@ -9,7 +9,10 @@ export interface RecoveryInput {
   readonly directories: readonly RecoveryDirectory[];
   /** The plan that the operator has confirmed at the prompt. */
   readonly confirmedPlan?: RecoveryPlan | undefined;
-  /** The responses to the queries of `planRecovery`. They are cleared when the operator confirms the plan, because they may have become stale while the prompt was open. */
+  /**
+   * The responses to the queries of `planRecovery`. They are cleared when the operator confirms the plan,
+   * because they may have become stale while the prompt was open.
+   */
   readonly responses: RecoveryResponses;
   /**
    * Returns the revision at which a new cluster would start now. The revision is derived from the wall clock,
@@ -43,6 +46,10 @@ export interface RecoveryResponses {
   readonly laterSurvey?: Survey;
   /** The first reading of the witness store. */
   readonly witness?: WitnessReading;
-  /** A second reading of the witness store, which shows whether a voter still runs. Running voters periodically write a progress note to that store. The second reading is taken when the next note appears, or once that note is overdue. */
+  /**
+   * A second reading of the witness store, which shows whether a voter still runs. Running voters
+   * periodically write a progress note to that store. The second reading is taken when the next note appears,
+   * or once that note is overdue.
+   */
   readonly laterWitness?: WitnessReading;
 }

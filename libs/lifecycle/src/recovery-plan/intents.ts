@@ -48,7 +48,11 @@ export function createInPlaceIntent(
   return { ...recoveryIntent, lineage: withLossConfirmed(recoveryIntent.lineage, otherSide, confirmedAt) };
 }
 
-/** Returns the found copies whose clusters the new cluster replaces. Quarantined data are left out, unless they are the chosen copy. Quarantined data belong to a cluster that has ended already. An operator may since have restored a cluster with the same id on purpose, and that cluster must not be replaced. */
+/**
+ * Returns the found copies whose clusters the new cluster replaces. Quarantined data are left out, unless
+ * they are the chosen copy. Quarantined data belong to a cluster that has ended already. An operator may
+ * since have restored a cluster with the same id on purpose, and that cluster must not be replaced.
+ */
 export function replacedCopies({ chosen, survey }: CopyChoice): SurveyedCopy[] {
   return survey.copies.filter((copy) => copy === chosen || copy.quarantined === undefined);
 }
@@ -66,7 +70,9 @@ export function recoveredMemberUrls({
   return urlsAfterRecovery(directory.record.addresses, member.peerUrls, listedUrls);
 }
 
-/** Returns the number of voters that the recovered cluster should have again once its members have rejoined. */
+/**
+ * Returns the number of voters that the recovered cluster should have again once its members have rejoined.
+ */
 export function votersToRegain({ survey: { members }, member }: CopyChoice): number {
   const voterCount = members.filter(hasVote).length;
   // If the chosen member is a standby, the members of its site become the voters, and that site may have

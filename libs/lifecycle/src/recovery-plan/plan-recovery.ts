@@ -27,7 +27,10 @@ export function planRecovery(recoveryInput: RecoveryInput): RecoveryStep {
   const { directories, options, confirmedPlan } = recoveryInput;
   const splitBrainSide = directories.map(findSplitBrainSide).find((candidate) => candidate !== undefined);
   if (confirmedPlan !== undefined)
-    return revalidatePlan(recoveryInput, confirmedPlan, splitBrainSide) ?? executeStep(recoveryInput, confirmedPlan);
+    return (
+      revalidatePlan(recoveryInput, confirmedPlan, splitBrainSide) ??
+      executeStep(recoveryInput, confirmedPlan)
+    );
 
   const directoryWithUnfinishedRecovery = directories.find(
     ({ hasUnfinishedRecovery }) => hasUnfinishedRecovery,
@@ -65,7 +68,11 @@ function planNewCluster(recoveryInput: RecoveryInput, choice: CopyChoice): Recov
   const { survey, chosen, directory, otherSide } = choice;
   const firstWitnessReading = responses.witness;
   if (firstWitnessReading === undefined) return ask({ about: "witness", survey, directory });
-  if (responses.laterWitness === undefined && isFullyRead(firstWitnessReading) && mayBeAlive(firstWitnessReading, survey))
+  if (
+    responses.laterWitness === undefined &&
+    isFullyRead(firstWitnessReading) &&
+    mayBeAlive(firstWitnessReading, survey)
+  )
     return ask({ about: "laterWitness", survey, directory, before: firstWitnessReading });
   const witnessReading = responses.laterWitness ?? firstWitnessReading;
   const refusalForLiveVoter = refuseAfterNewNote(firstWitnessReading, witnessReading, survey);
@@ -92,7 +99,9 @@ function planNewCluster(recoveryInput: RecoveryInput, choice: CopyChoice): Recov
 }
 
 function firstRevision({ options, revisionAfter }: RecoveryInput, { survey, otherSide }: CopyChoice): number {
-  // A recovery makes the revision jump to `nextRevision`. A member of a recovered cluster may not have received the log entry for that jump yet, although clients have seen the new revision. So `nextRevision` counts as a known revision too.
+  // A recovery makes the revision jump to `nextRevision`. A member of a recovered cluster may not have
+  // received the log entry for that jump yet, although clients have seen the new revision. So `nextRevision`
+  // counts as a known revision too.
   const knownRevisions = survey.copies.flatMap(({ revision, lineage }) => [
     revision,
     lineage.ancestors[0]?.nextRevision ?? 0,
@@ -106,8 +115,10 @@ function firstRevision({ options, revisionAfter }: RecoveryInput, { survey, othe
 
 function propose(recoveryInput: RecoveryInput, plan: RecoveryPlan): RecoveryStep {
   if (recoveryInput.options.dryRun === true) return { kind: "end-dry-run", plan };
-  // Even with `--yes`, the plan is checked again if the command has waited for a voter's next progress note in the witness store. The cluster may have changed during that wait, just as during a prompt.
-  const canExecuteAtOnce = recoveryInput.options.yes === true && recoveryInput.responses.laterWitness === undefined;
+  // Even with `--yes`, the plan is checked again if the command has waited for a voter's next progress note
+  // in the witness store. The cluster may have changed during that wait, just as during a prompt.
+  const canExecuteAtOnce =
+    recoveryInput.options.yes === true && recoveryInput.responses.laterWitness === undefined;
   return canExecuteAtOnce ? executeStep(recoveryInput, plan) : { kind: "confirm", plan };
 }
 

@@ -21,14 +21,19 @@ export type RecoveryStep = { readonly survey?: Survey; readonly plan?: RecoveryP
   | { readonly kind: "order"; readonly plan: RecoveryPlan }
 );
 
-/** A request for information from `planRecovery` to the command that calls it. `about` names the field of `RecoveryResponses` that receives the response. */
+/**
+ * A request for information from `planRecovery` to the command that calls it. `about` names the field of
+ * `RecoveryResponses` that receives the response.
+ */
 export type RecoveryQuery =
   | { readonly about: "survey" | "laterSurvey" }
   | (WitnessQuery & { readonly about: "witness" })
   | (WitnessQuery & { readonly about: "laterWitness"; readonly before: WitnessReading });
 
 interface WitnessQuery {
-  /** What was found of the cluster, including its voters and the keys of their objects in the witness store. */
+  /**
+   * What was found of the cluster, including its voters and the keys of their objects in the witness store.
+   */
   readonly survey: Survey;
   /** The directory whose member knows how to reach the witness. */
   readonly directory: RecoveryDirectory;
@@ -44,7 +49,10 @@ export type RecoveryRefusal =
   | { readonly kind: "cluster-lives"; readonly sign: SignOfLife }
   | { readonly kind: "no-such-copy"; readonly name: string }
   | { readonly kind: "copy-elsewhere"; readonly member: string }
-  /** None of these copies belongs to a clearly newest cluster. Their clusters form a cycle, in which each has replaced another one. */
+  /**
+   * None of these copies belongs to a clearly newest cluster. Their clusters form a cycle, in which each has
+   * replaced another one.
+   */
   | { readonly kind: "no-newest-cluster"; readonly copies: readonly string[] }
   | { readonly kind: "members-not-asked"; readonly members: readonly string[]; readonly chosen: string }
   | {

@@ -18,16 +18,26 @@ interface WitnessClaim {
 
 /** What the witness shows about a recovery from the chosen copy. Times are in milliseconds since 1970. */
 export type WitnessFinding =
-  /** The chosen member knows only an outdated object in the witness store. The member has switched to a cluster that an earlier recovery created, but the object belongs to the cluster before that. */
+  /**
+   * The chosen member knows only an outdated object in the witness store. The member has switched to a
+   * cluster that an earlier recovery created, but the object belongs to the cluster before that.
+   */
   | { readonly kind: "outdated-object" }
   | { readonly kind: "unreadable"; readonly error: string }
   | { readonly kind: "missing" }
   | { readonly kind: "later-writes"; readonly member: string; readonly writtenAt: number }
-  /** Neither half of the voters has claimed the witness in order to serve alone. `areOthersMajority` is true if the voters other than the chosen member are a majority. They can then serve without a claim, and may even have switched to a witness object that the chosen copy doesn't know. */
+  /**
+   * Neither half of the voters has claimed the witness in order to serve alone. `areOthersMajority` is true
+   * if the voters other than the chosen member are a majority. They can then serve without a claim, and may
+   * even have switched to a witness object that the chosen copy doesn't know.
+   */
   | { readonly kind: "open"; readonly areOthersMajority: boolean }
   | ({ readonly kind: "claimed-by-own-half"; readonly areOthersMajority: boolean } & WitnessClaim)
   | ({ readonly kind: "claimed-by-other-half" } & WitnessClaim)
-  /** The other half of the voters has served alone, and has then shut down cleanly. It took no write that the chosen copy lacks. */
+  /**
+   * The other half of the voters has served alone, and has then shut down cleanly. It took no write that the
+   * chosen copy lacks.
+   */
   | { readonly kind: "stopped-without-writes"; readonly half: readonly string[]; readonly stoppedAt: number };
 
 /**
@@ -52,7 +62,8 @@ export function evaluateWitness(
     objects[0];
   if (objectWithGreatestLoss === undefined) return undefined;
   if (missingRecoveryEntry(chosen.lineage, chosen.last) !== undefined) return { kind: "outdated-object" };
-  if (typeof objectWithGreatestLoss === "string") return { kind: "unreadable", error: objectWithGreatestLoss };
+  if (typeof objectWithGreatestLoss === "string")
+    return { kind: "unreadable", error: objectWithGreatestLoss };
   if (objectWithGreatestLoss.kind === "missing") return { kind: "missing" };
   const nameOf = (id: bigint): string => members.find((member) => member.id === id)?.name ?? hexId(id);
   const progressNotes = allNotes.filter((note) => isSameCluster(note, chosen.lineage));
@@ -93,7 +104,9 @@ export function findCleanStopNotes(
   members: Survey["members"],
 ): VoterNote[] {
   const [witnessObject] = objects;
-  // The progress notes of one half of the voters prove that nothing is lost only if nobody else could commit entries. That is not certain if a majority could commit without the witness, or if a joint configuration has a second witness object.
+  // The progress notes of one half of the voters prove that nothing is lost only if nobody else could commit
+  // entries. That is not certain if a majority could commit without the witness, or if a joint configuration
+  // has a second witness object.
   if (
     typeof witnessObject !== "object" ||
     witnessObject.kind !== "claimed" ||

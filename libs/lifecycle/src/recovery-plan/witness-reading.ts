@@ -35,7 +35,11 @@ export function isFullyRead({ objects }: WitnessReading): boolean {
   return objects.every((object) => typeof object !== "string");
 }
 
-/** Whether a voter that `quorate recover` hasn't found may still be running. The caller then waits to see whether that voter writes a new progress note to the witness store. So only voters that have written such a note before count. */
+/**
+ * Whether a voter that `quorate recover` hasn't found may still be running. The caller then waits to see
+ * whether that voter writes a new progress note to the witness store. So only voters that have written such a
+ * note before count.
+ */
 export function mayBeAlive({ notes }: WitnessReading, { copies }: Survey): boolean {
   const wasSurveyed = (member: bigint): boolean => copies.some(({ memberId }) => memberId === member);
   return notes.some(({ member, isStopped }) => !isStopped && !wasSurveyed(member));

@@ -25,14 +25,21 @@ export interface LossReport {
    * were found.
    */
   readonly isSuccessorMissing: boolean;
-  /** The names of the copies whose writes could not be compared with the chosen copy. Their logs are older than the chosen log, so normally they have no extra writes. But they may have some if a disk was rolled back to an earlier state. */
+  /**
+   * The names of the copies whose writes could not be compared with the chosen copy. Their logs are older
+   * than the chosen log, so normally they have no extra writes. But they may have some if a disk was rolled
+   * back to an earlier state.
+   */
   readonly uncomparedCopies: readonly string[];
   /**
    * The other copies that the operator could choose, with their losses. Only filled if the chosen copy loses
    * acknowledged writes or has another serious loss.
    */
   readonly alternatives: readonly Alternative[];
-  /** The names of voters that can simply be started, which is better than a recovery. Together they are a majority, and have all the data that was found. `undefined` if there is no such majority. */
+  /**
+   * The names of voters that can simply be started, which is better than a recovery. Together they are a
+   * majority, and have all the data that was found. `undefined` if there is no such majority.
+   */
   readonly restartableVoters: readonly string[] | undefined;
 }
 
@@ -79,7 +86,9 @@ export function reportLosses(chosen: SurveyedCopy, survey: Survey, keepsSide = f
     alternatives: alternativeCopies.map((alternativeCopy) => ({
       chosen: alternativeCopy,
       lost: findLostWrites(alternativeCopy, copies),
-      lacksAnyWrites: copies.some((other) => other !== alternativeCopy && computeLoss(other, alternativeCopy) !== undefined),
+      lacksAnyWrites: copies.some(
+        (other) => other !== alternativeCopy && computeLoss(other, alternativeCopy) !== undefined,
+      ),
     })),
     restartableVoters: keepsSide ? undefined : findRestartableVoters(survey),
   };
@@ -89,7 +98,9 @@ function findLostWrites(chosen: SurveyedCopy, copies: readonly SurveyedCopy[]): 
   return copies.flatMap((copy) => {
     const loss = copy === chosen ? undefined : computeLoss(copy, chosen);
     if (loss === undefined || wasAbandonedEarlier(copy, chosen, loss)) return [];
-    // A backup without a lineage doesn't name the clusters that came before its own. So it may seem unrelated to the chosen copy although it isn't. If its revision is no higher than the chosen copy's, it counts as an old backup, and losing it is not serious.
+    // A backup without a lineage doesn't name the clusters that came before its own. So it may seem unrelated
+    // to the chosen copy although it isn't. If its revision is no higher than the chosen copy's, it counts as
+    // an old backup, and losing it is not serious.
     const isOldBackup =
       loss.kind === "unrelated" && copy.backupCreatedAt !== undefined && copy.revision <= chosen.revision;
     return [{ copy, loss, isSerious: loss.kind !== "unacknowledged" && !isOldBackup }];

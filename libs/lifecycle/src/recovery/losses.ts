@@ -49,7 +49,9 @@ export function computeLoss(other: SurveyedCopy, chosen: SurveyedCopy): Loss | u
   if (isSameCluster(other.lineage, chosen.lineage)) return lossInOneCluster(other, chosen, relation);
   if (findAncestor(other.lineage, chosen.lineage) !== undefined) return { kind: "successor" };
   if (relation === "behind") return undefined;
-  // The first lost revision is not known exactly. `fork.revision` is the last revision that was known to be committed at the recovery. But the recovery also kept later log entries, so the recovered cluster may have later revisions too.
+  // The first lost revision is not known exactly. `fork.revision` is the last revision that was known to be
+  // committed at the recovery. But the recovery also kept later log entries, so the recovered cluster may
+  // have later revisions too.
   const fork = ancestorOfCopy(chosen, other.lineage)?.fork;
   const hasOnlyClusterWrites = other.hasOwnWrites !== true;
   return {
@@ -68,7 +70,8 @@ function lossInOneCluster(other: SurveyedCopy, chosen: SurveyedCopy, relation: R
   if ((relation === "behind" || relation === "equal") && lacksCommittedRevisions)
     return { kind: "acknowledged", fromRevision: undefined, isFromRevisionExact: false };
   if (relation === "behind" || relation === "equal") {
-    // A cluster that was just recovered has no hashes of recent revisions to compare. In that case, the revisions after its last one count as missing.
+    // A cluster that was just recovered has no hashes of recent revisions to compare. In that case, the
+    // revisions after its last one count as missing.
     const fromRevision =
       divergence?.revision ?? (chosen.changes && other.changes ? chosen.revision + 1 : Infinity);
     return fromRevision <= other.revision ? { kind: "unacknowledged", fromRevision } : undefined;

@@ -38,7 +38,11 @@ function ranksAbove(copy: SurveyedCopy, other: SurveyedCopy): boolean {
   return compareCopies(copy, other) === "ahead";
 }
 
-/** Whether `copy` may be old data that were moved aside (quarantined) when `other` was restored in their place. Such old data could wrongly seem to be ahead, because etcd's restore reuses the cluster id and resets the Raft terms. Only a nonce (`mark`) in both clusters' identities tells them apart for sure. */
+/**
+ * Whether `copy` may be old data that were moved aside (quarantined) when `other` was restored in their
+ * place. Such old data could wrongly seem to be ahead, because etcd's restore reuses the cluster id and
+ * resets the Raft terms. Only a nonce (`mark`) in both clusters' identities tells them apart for sure.
+ */
 export function mayPrecedeRestore(copy: SurveyedCopy, other: SurveyedCopy): boolean {
   if (
     copy.quarantined === undefined ||

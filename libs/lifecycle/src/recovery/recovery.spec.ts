@@ -6,7 +6,8 @@ import { computeLoss, type Loss } from "./losses";
 import { mayPrecedeRestore, mostUpToDateFirst } from "./rank-copies";
 import { findSignOfLife, copyFieldsFromRecord, type SurveyedCopy, type Survey } from "./survey";
 
-const printed = (chosen: SurveyedCopy, survey: Survey): string[] => recoveryLossLines(reportLosses(chosen, survey));
+const printed = (chosen: SurveyedCopy, survey: Survey): string[] =>
+  recoveryLossLines(reportLosses(chosen, survey));
 const members = ["m1", "m2", "m3", "m3"].map((name, at) => ({
   ...{ id: BigInt(at + 1), name, peerUrls: [], clientUrls: [], role: roleOfLearnerFlag(at === 3) },
 }));

@@ -34,7 +34,10 @@ export function withDisplayName(member: KnownMember): KnownMember {
 
 /** All responses of a survey, by their source. */
 export interface SurveyResponses {
-  /** The responses about the data that members currently use. If this machine has such data, the response about them comes first. */
+  /**
+   * The responses about the data that members currently use. If this machine has such data, the response
+   * about them comes first.
+   */
   readonly inUse: readonly SurveyResponse[];
   readonly backups: readonly SurveyResponse[];
   readonly quarantined: readonly SurveyResponse[];
@@ -98,7 +101,11 @@ function hasResponded({ id }: KnownMember, { inUse }: SurveyResponses): boolean 
   return inUse.some((response) => memberIdOf(response) === id);
 }
 
-/** Drops duplicate responses, because a running member may have responded through several brokers. For a stopped member, the response from each of its directories is kept, because one member may have left several. */
+/**
+ * Drops duplicate responses, because a running member may have responded through several brokers. For a
+ * stopped member, the response from each of its directories is kept, because one member may have left
+ * several.
+ */
 function deduplicate(responses: readonly SurveyResponse[]): SurveyResponse[] {
   const dedupKey = (response: SurveyResponse): string | bigint | undefined =>
     (response.isRunning === undefined ? response.copy?.directory : undefined) ?? memberIdOf(response);
@@ -121,7 +128,11 @@ function withUniqueNames(copies: readonly SurveyedCopy[]): SurveyedCopy[] {
   });
 }
 
-/** Converts the response of a member that has joined but has received no data yet. The result is a `gap`: a member whose data could not be seen. Without this, the empty member would rank as the most up-to-date copy, because it belongs to the newest cluster. */
+/**
+ * Converts the response of a member that has joined but has received no data yet. The result is a `gap`: a
+ * member whose data could not be seen. Without this, the empty member would rank as the most up-to-date copy,
+ * because it belongs to the newest cluster.
+ */
 function treatEmptyMemberAsGap(response: SurveyResponse): SurveyResponse {
   const { copy, members } = response;
   if (copy === undefined || members?.length !== 0) return response;

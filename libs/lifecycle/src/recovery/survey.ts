@@ -30,14 +30,20 @@ export interface SurveyedCopy extends Copy {
   readonly unappliedEntries?: number;
   /** Set if the data are retired (intact, but barred from voting). The value is the reason. */
   readonly retiredAs?: Retired["state"] | undefined;
-  /** Set if the data are quarantined (moved aside as unusable). Holds the quarantine directory, and the names of the member and the cluster that the data belonged to. */
+  /**
+   * Set if the data are quarantined (moved aside as unusable). Holds the quarantine directory, and the names
+   * of the member and the cluster that the data belonged to.
+   */
   readonly quarantined?: {
     readonly directory: string;
     readonly name: string;
     readonly cluster: string;
     readonly memberId?: bigint;
   };
-  /** Set if the copy's log may extend beyond `last`. That happens if the member was queried at its client address, because there it may report only its term and its commit index. */
+  /**
+   * Set if the copy's log may extend beyond `last`. That happens if the member was queried at its client
+   * address, because there it may report only its term and its commit index.
+   */
   readonly mayHaveLongerLog?: boolean;
   /** The path of the member's data directory, if that is on this machine. */
   readonly directory?: string;
@@ -61,7 +67,9 @@ export function copyFieldsFromRecord(
   clusterId: bigint,
 ): Pick<SurveyedCopy, "lineage" | "retiredAs" | "hasOwnWrites"> {
   const { state, extraWrites } = retirementIn(record, clusterId) ?? {};
-  // `hasOwnWrites` means that the data have writes which the member's own cluster lacks. In the state "replaced", `extraWrites` doesn't show that: it lists writes that are missing only in the cluster that a recovery created.
+  // `hasOwnWrites` means that the data have writes which the member's own cluster lacks. In the state
+  // "replaced", `extraWrites` doesn't show that: it lists writes that are missing only in the cluster that a
+  // recovery created.
   const hasOwnWrites = state === "diverged" || (state !== "replaced" && extraWrites !== undefined);
   return { lineage: lineageOf(record, clusterId), retiredAs: state, hasOwnWrites };
 }

@@ -2,7 +2,11 @@ import type { OtherCluster } from "../inputs";
 import type { ForeignCluster } from "../observations";
 import type { Conflict } from "../split-brain";
 
-/** Another cluster of the same name that a running member has detected. The kind "ignored-successor" is a cluster that a recovery has created, and that claims to replace this cluster. Its claim is ignored, because an operator has restored this cluster on purpose. */
+/**
+ * Another cluster of the same name that a running member has detected. The kind "ignored-successor" is a
+ * cluster that a recovery has created, and that claims to replace this cluster. Its claim is ignored, because
+ * an operator has restored this cluster on purpose.
+ */
 export type DetectedCluster =
   Conflict | ForeignCluster | { readonly kind: "ignored-successor"; readonly where: string };
 
@@ -22,7 +26,9 @@ export function staysReady(detectedCluster: DetectedCluster): boolean {
       return detectedCluster.yields;
     case "unrelated":
       return !detectedCluster.mayHaveLeader;
-    // In the next three cases, clients can't reach two writable clusters. With "serving", the other side of the split brain has stopped serving. "original" and "clone" mean that one cluster runs on copied disks of the other. Those two share no address, so neither gets the other's clients.
+    // In the next three cases, clients can't reach two writable clusters. With "serving", the other side of
+    // the split brain has stopped serving. "original" and "clone" mean that one cluster runs on copied disks
+    // of the other. Those two share no address, so neither gets the other's clients.
     case "serving":
     case "original":
     case "clone":

@@ -29,7 +29,10 @@ export interface Review extends Omit<Reaction, "conflict"> {
   readonly refusal?: Refusal | undefined;
   /** The other cluster to report in the log and on the health pages. */
   readonly otherCluster?: OtherCluster | undefined;
-  /** Another cluster of the same name that may have a leader. This member passes it on to its peers, as part of its leader notices (see `PeerGossip`). */
+  /**
+   * Another cluster of the same name that may have a leader. This member passes it on to its peers, as part
+   * of its leader notices (see `PeerGossip`).
+   */
   readonly rival?: OtherCluster | undefined;
   /**
    * Whether the brokers of another cluster are visible. The caller measures for how long this stays true, and
@@ -56,10 +59,13 @@ export function review(reviewInput: ReviewInput): Review {
   if (reviewInput.hasRecoveryIntent === true) return { restarts: true };
   const observations = observe(reviewInput);
   const urlsToDial = observations.safeUrls;
-  const reaction = reactAsPredecessor(reviewInput, observations) ?? reactAsSuccessor(reviewInput, observations);
+  const reaction =
+    reactAsPredecessor(reviewInput, observations) ?? reactAsSuccessor(reviewInput, observations);
   if (reaction !== undefined) {
     const { conflict, ...effects } = reaction;
-    // In a split brain, the side that serves stays ready. But if there is also an unrelated third cluster, it must become unready. So the third cluster is reported instead of the split brain. The side that has stopped serving still reports the split brain.
+    // In a split brain, the side that serves stays ready. But if there is also an unrelated third cluster, it
+    // must become unready. So the third cluster is reported instead of the split brain. The side that has
+    // stopped serving still reports the split brain.
     const thirdCluster = conflict?.kind === "serving" ? observations.thirdCluster : undefined;
     return { ...effects, otherCluster: thirdCluster ?? (conflict && toOtherCluster(conflict)), urlsToDial };
   }
@@ -76,7 +82,8 @@ export function review(reviewInput: ReviewInput): Review {
     const rival = toOtherCluster({ kind: "ignored-successor", where: observations.ignoredSuccessor.where });
     return { otherCluster: rival, rival, urlsToDial };
   }
-  // A freshly restored member keeps running even if it can never have a majority. Otherwise the other members would never learn which restore point it has.
+  // A freshly restored member keeps running even if it can never have a majority. Otherwise the other members
+  // would never learn which restore point it has.
   const refusal = isFreshRestore(reviewInput) ? undefined : refuseIfAbandoned(reviewInput, observations);
   const foreignReport = reportForeignClusters(observations, reviewInput.otherBrokersSeenMs);
   return {
@@ -113,7 +120,8 @@ function reportForeignClusters(
     foreignClusterOnSameBrokers ??
     (otherBrokersSeenMs >= OTHER_BROKERS_GRACE_MS ? foreignClusterOnOtherBrokers : undefined);
   const foreignClusterReport = foreignCluster && toOtherCluster(foreignCluster);
-  const rivalCluster = foreignCluster === undefined || staysReady(foreignCluster) ? undefined : foreignClusterReport;
+  const rivalCluster =
+    foreignCluster === undefined || staysReady(foreignCluster) ? undefined : foreignClusterReport;
   // The other cluster dials only the addresses that it knows. So a member that joined this cluster later is
   // never dialed, and learns of the other cluster only from its peers.
   return {
@@ -170,7 +178,8 @@ function pruneRecord(member: RunningMember, observations: Observations): RecordC
   const { record, members, ownStatus } = member;
   const { addresses } = record;
   const changes: RecordChange[] = [];
-  // A peer from before the recovery is removed from `formerPeers` once it is in the member list again. The broker then dials it like any member, and stops dialing it if an operator removes it later.
+  // A peer from before the recovery is removed from `formerPeers` once it is in the member list again. The
+  // broker then dials it like any member, and stops dialing it if an operator removes it later.
   const formerPeers = addresses.formerPeers?.filter(
     (url) => !members.some(({ peerUrls }) => peerUrls.includes(url)),
   );

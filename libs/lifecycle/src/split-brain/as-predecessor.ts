@@ -12,7 +12,8 @@ import { verdictToChange, hasDecidedOnRecovery, outliveOrFence } from "./verdict
 export function reactAsPredecessor(member: RunningMember, observations: Observations): Reaction | undefined {
   const { record, lineage: ownLineage } = member;
   const [successorMember] = observations.successorClusterMembers;
-  const isRecoveryUndecided = successorMember !== undefined && !hasDecidedOnRecovery(record, ownLineage, successorMember);
+  const isRecoveryUndecided =
+    successorMember !== undefined && !hasDecidedOnRecovery(record, ownLineage, successorMember);
   const otherSide = fencedBy(record, ownLineage.clusterId);
   if (otherSide !== undefined)
     return isRecoveryUndecided
@@ -25,7 +26,12 @@ export function reactAsPredecessor(member: RunningMember, observations: Observat
     : keepServing(member, observations, successorMember);
 }
 
-/** Adopts a peer's decision on how to react to a successor cluster (one that a recovery created to replace this cluster). The decision is either to stop serving or to keep serving, and it holds for the whole cluster. Members pass it on to each other, because some member, even the leader, may be unable to reach the successor cluster. */
+/**
+ * Adopts a peer's decision on how to react to a successor cluster (one that a recovery created to replace
+ * this cluster). The decision is either to stop serving or to keep serving, and it holds for the whole
+ * cluster. Members pass it on to each other, because some member, even the leader, may be unable to reach the
+ * successor cluster.
+ */
 function adoptPeerVerdict(
   member: RunningMember,
   { peers, successorClusterMembers: [successorMember] }: Observations,
@@ -56,16 +62,20 @@ function judgeNewRecovery(member: RunningMember, successor: Successor): Reaction
   if (!hasKeptServing) return deferToNextStart(member, successor);
   const verdict = outliveOrFence(successor, false, fork !== undefined && writes.lacksEntry(fork));
   const changes = [verdictToChange(verdict, member.lineage, successor)];
-  // While a conflict is reported, the caller repeats this check every second. So returning one ensures that the next check comes soon. That check sends the split-brain report to the cluster that the recovery created.
+  // While a conflict is reported, the caller repeats this check every second. So returning one ensures that
+  // the next check comes soon. That check sends the split-brain report to the cluster that the recovery
+  // created.
   return verdict === "fence"
     ? { changes, restarts: true }
     : { changes, conflict: outlivingConflict(member, successor) };
 }
 
 /**
- * Restarts the member. At the next start, while Raft is stopped, the member decides whether to join the successor cluster (the one that a recovery created).
+ * Restarts the member. At the next start, while Raft is stopped, the member decides whether to join the
+ * successor cluster (the one that a recovery created).
  *
- * The successor is first stored in the member record, because a starting member probes only the addresses in that record. Otherwise the start would not find the successor, and the member would restart for ever.
+ * The successor is first stored in the member record, because a starting member probes only the addresses in
+ * that record. Otherwise the start would not find the successor, and the member would restart for ever.
  */
 function deferToNextStart({ record }: RunningMember, { peerUrl, lineage }: Successor): Reaction {
   if (peerUrl === undefined)
@@ -79,7 +89,12 @@ function deferToNextStart({ record }: RunningMember, { peerUrl, lineage }: Succe
   return { changes: isUrlInRecord ? [] : [addSuccessorUrlChange], restarts: true };
 }
 
-/** Handles the case that this cluster has taken writes after a recovery tried to replace it. This cluster keeps serving, and waits for the successor cluster (the one that the recovery created). The successor either cancels the recovery, or responds that clients have written to it too. In the second case this cluster stops serving. */
+/**
+ * Handles the case that this cluster has taken writes after a recovery tried to replace it. This cluster
+ * keeps serving, and waits for the successor cluster (the one that the recovery created). The successor
+ * either cancels the recovery, or responds that clients have written to it too. In the second case this
+ * cluster stops serving.
+ */
 function keepServing(member: RunningMember, observations: Observations, successor: Successor): Reaction {
   const isSuccessorInUse = observations.sideReports.some(
     ({ state, from }) => state === "used" && from === successor.recovery.clusterId,
@@ -95,7 +110,8 @@ function keepServing(member: RunningMember, observations: Observations, successo
 
 function stayFenced(member: RunningMember, observations: Observations, otherSide: OtherSide): Reaction {
   const [successorMember] = observations.successorClusterMembers;
-  // A member may have learned of the split brain only from a peer. It then doesn't know the revision at which the other side began. It records that revision once it sees the other side itself.
+  // A member may have learned of the split brain only from a peer. It then doesn't know the revision at which
+  // the other side began. It records that revision once it sees the other side itself.
   const nextRevision =
     successorMember?.recovery.clusterId === otherSide.clusterId
       ? successorMember.recovery.nextRevision

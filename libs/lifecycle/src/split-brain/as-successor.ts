@@ -5,7 +5,11 @@ import { splitBrainIn } from "../record";
 import type { Reaction } from "./reaction";
 import { judgeSuccessor } from "./verdicts";
 
-/** Decides what a member of a recovered cluster does if the predecessor cluster has kept serving. The predecessor is the cluster that the recovery was meant to replace. Returns `undefined` if no predecessor reports that it has kept serving. */
+/**
+ * Decides what a member of a recovered cluster does if the predecessor cluster has kept serving. The
+ * predecessor is the cluster that the recovery was meant to replace. Returns `undefined` if no predecessor
+ * reports that it has kept serving.
+ */
 export function reactAsSuccessor(member: RunningMember, observations: Observations): Reaction | undefined {
   const { record, lineage: ownLineage } = member;
   const predecessorReport = findPredecessorReport(member, observations);
@@ -35,7 +39,11 @@ export function isUnusedSinceRecovery({ writes, record }: Pick<RunningMember, "w
   return writes.isUnused && record.cancellation.state !== "ruled-out";
 }
 
-/** Returns the current split-brain report from the predecessor cluster (the one that this cluster replaced). A report is ignored if it is older than the operator's last confirmation of the recovery. With `quorate recover --keep`, the operator has then already given up the writes that it reports. */
+/**
+ * Returns the current split-brain report from the predecessor cluster (the one that this cluster replaced). A
+ * report is ignored if it is older than the operator's last confirmation of the recovery. With
+ * `quorate recover --keep`, the operator has then already given up the writes that it reports.
+ */
 function findPredecessorReport(
   { lineage }: RunningMember,
   { sideReports }: Observations,
@@ -47,7 +55,12 @@ function findPredecessorReport(
   return currentReports.find(({ state }) => state === "outlived") ?? currentReports[0];
 }
 
-/** Returns this cluster's split-brain report for the predecessor cluster (the one that this cluster replaced). The report has the state "used", which makes the predecessor stop serving. It also tells this member's peers that they may stay ready. Peers that joined later need that, because they get no report from the predecessor. */
+/**
+ * Returns this cluster's split-brain report for the predecessor cluster (the one that this cluster replaced).
+ * The report has the state "used", which makes the predecessor stop serving. It also tells this member's
+ * peers that they may stay ready. Peers that joined later need that, because they get no report from the
+ * predecessor.
+ */
 function reportToPredecessor(
   { lineage }: RunningMember,
   predecessorReport: ReceivedSideReport,
@@ -60,7 +73,9 @@ function reportToPredecessor(
     orderedAt: 0,
   } as const;
   if (!hasNoClientWrites) return { report, urls: predecessorReport.urls };
-  // This cluster has no client writes, so it must not make the predecessor cluster stop serving. The report is therefore not sent to the predecessor. It only goes into this member's leader notices, for its peers. Even that is skipped if the predecessor receives those notices too, or still serves.
+  // This cluster has no client writes, so it must not make the predecessor cluster stop serving. The report
+  // is therefore not sent to the predecessor. It only goes into this member's leader notices, for its peers.
+  // Even that is skipped if the predecessor receives those notices too, or still serves.
   const notifiesPeers = predecessorReport.state !== "outlived" && !predecessorReport.readsNotices;
   return notifiesPeers ? { report, urls: [] } : undefined;
 }

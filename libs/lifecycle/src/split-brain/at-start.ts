@@ -1,4 +1,5 @@
-// The split-brain decisions of a starting member. A member leaves its cluster for another one only at startup. Raft is stopped then, so no write can arrive between the decision and the switch.
+// The split-brain decisions of a starting member. A member leaves its cluster for another one only at
+// startup. Raft is stopped then, so no write can arrive between the decision and the switch.
 import { compareWithCluster, recoveryIdOf, type Lineage } from "@quorate/lineage";
 import type { QueryResponses, StartInput } from "../inputs";
 import { findSuccessors, type Successor } from "../observations";
@@ -50,7 +51,9 @@ export function checkSuccessorAtStart(startInput: StartInput, identity: Identity
   switch (verdict) {
     case "follow": {
       const formerPeers = [...new Set([...(record.addresses.formerPeers ?? []), ...successorUrls])];
-      // After a failover, the new cluster's member list starts with all former members. But the operator may since have removed the voters of the lost site. So only a learner can be sure that it is still listed.
+      // After a failover, the new cluster's member list starts with all former members. But the operator may
+      // since have removed the voters of the lost site. So only a learner can be sure that it is still
+      // listed.
       const mayBeUnlisted = !successorMember.isFailover || usableData!.isLearner !== true || undefined;
       return write(
         withRecoveryIntent(record, {
@@ -71,7 +74,10 @@ export function checkSuccessorAtStart(startInput: StartInput, identity: Identity
   }
 }
 
-/** Finishes cancelling a recovery. A running member decides to cancel and then restarts, so this runs at that next start. The member returns to the former cluster, unless its log turns out to contain a client write. */
+/**
+ * Finishes cancelling a recovery. A running member decides to cancel and then restarts, so this runs at that
+ * next start. The member returns to the former cluster, unless its log turns out to contain a client write.
+ */
 export function checkCancellation(
   { directory: { record }, responses }: StartInput,
   { clusterId }: Identity,
@@ -96,7 +102,8 @@ function retire(
   rejoinUrls: readonly string[],
   extraWrites: ExtraWrites | undefined,
 ): MemberRecord {
-  // The data may already be known to have writes that their own cluster lacks. That range of revisions is then kept, because a cluster that was recovered from their own cluster lacks those writes too.
+  // The data may already be known to have writes that their own cluster lacks. That range of revisions is
+  // then kept, because a cluster that was recovered from their own cluster lacks those writes too.
   const earlierExtraWrites = record.retirement.state === "none" ? undefined : record.retirement.extraWrites;
   return {
     ...withAddresses(record, { rejoin: rejoinUrls }),
@@ -104,7 +111,10 @@ function retire(
   };
 }
 
-/** Returns the range of revisions that may exist only in this member's data, and not in the successor cluster (the one that a recovery created). */
+/**
+ * Returns the range of revisions that may exist only in this member's data, and not in the successor cluster
+ * (the one that a recovery created).
+ */
 function findExtraWrites(
   successor: Successor,
   ownLineage: Lineage,

@@ -64,9 +64,13 @@ export function judgePredecessor({ data, isFenced }: Predecessor, successor: Suc
 }
 
 /**
- * Decides whether a cluster that has kept serving after a recovery goes on ("outlive") or stops serving ("fence").
+ * Decides whether a cluster that has kept serving after a recovery goes on ("outlive") or stops serving
+ * ("fence").
  *
- * If it goes on, the recovery is cancelled, and the successor cluster (the one that the recovery created) ends. That must lose nothing. So this cluster may go on only if it has all the data that the successor began with. It lacks some of those data if it runs on older disks, or if the successor was made from a later cluster.
+ * If it goes on, the recovery is cancelled, and the successor cluster (the one that the recovery created)
+ * ends. That must lose nothing. So this cluster may go on only if it has all the data that the successor
+ * began with. It lacks some of those data if it runs on older disks, or if the successor was made from a
+ * later cluster.
  *
  * @param isFenced True if the member has stopped serving already, and so knows that a successor cluster has
  *   client writes.
@@ -76,7 +80,8 @@ export function outliveOrFence(
   isFenced: boolean,
   lacksBranchPointEntry: boolean,
 ): "outlive" | "fence" {
-  const hasAllInitialDataOfSuccessor = beganWith === "common-ancestor" || (beganWith === "predecessor-log" && !lacksBranchPointEntry);
+  const hasAllInitialDataOfSuccessor =
+    beganWith === "common-ancestor" || (beganWith === "predecessor-log" && !lacksBranchPointEntry);
   return hasAllInitialDataOfSuccessor && !isFenced ? "outlive" : "fence";
 }
 
@@ -98,7 +103,11 @@ export function judgeSuccessor(
  * Whether the member has already decided how to react to the latest recovery of this successor cluster (the
  * cluster that was created to replace the member's own).
  */
-export function hasDecidedOnRecovery(record: MemberRecord, ownLineage: Lineage, successor: Successor): boolean {
+export function hasDecidedOnRecovery(
+  record: MemberRecord,
+  ownLineage: Lineage,
+  successor: Successor,
+): boolean {
   const otherSide = fencedBy(record, ownLineage.clusterId);
   return hasOutlived(otherSide === undefined ? ownLineage : { outlived: [otherSide] }, successor.lineage);
 }
@@ -117,7 +126,10 @@ export function verdictToChange(
       };
 }
 
-/** Whether the member's log has a client write that is newer than `lossConfirmedUntil`. The operator has accepted the loss only of writes up to that time. */
+/**
+ * Whether the member's log has a client write that is newer than `lossConfirmedUntil`. The operator has
+ * accepted the loss only of writes up to that time.
+ */
 function hasKeptServing(
   { isUnused, lastWriteAt = -Infinity }: OwnData,
   { lossConfirmedUntil = Infinity }: Successor,
@@ -125,7 +137,12 @@ function hasKeptServing(
   return !isUnused && lastWriteAt > lossConfirmedUntil;
 }
 
-/** Whether the member's log may have writes that the recovered cluster lacks, although the log ends before the fork (the entry at which the recovered cluster branched off). That happens if members restart from older disks, and elect a leader in a term below the fork's term. A member that merely lags looks the same. So if the result is true, the data are reported to the operator, but the member doesn't keep serving them. */
+/**
+ * Whether the member's log may have writes that the recovered cluster lacks, although the log ends before the
+ * fork (the entry at which the recovered cluster branched off). That happens if members restart from older
+ * disks, and elect a leader in a term below the fork's term. A member that merely lags looks the same. So if
+ * the result is true, the data are reported to the operator, but the member doesn't keep serving them.
+ */
 export function mayBeRolledBack(
   { last, lastSawLeaderAt = 0 }: OwnData,
   { fork, lossConfirmedUntil = Infinity }: Successor,

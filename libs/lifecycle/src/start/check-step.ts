@@ -4,7 +4,10 @@ import { checkTransitions, retirementIn, recordStatesOf } from "../record";
 import type { Run, Step } from "../step";
 import { resolveIdentity } from "./identity";
 
-/** Asserts the safety rules that every startup step must obey, whichever branch of `decide` has chosen it. Breaking a rule could lose an acknowledged write. */
+/**
+ * Asserts the safety rules that every startup step must obey, whichever branch of `decide` has chosen it.
+ * Breaking a rule could lose an acknowledged write.
+ */
 export function checkStep(startInput: StartInput, step: Step): void {
   const { directory, responses } = startInput;
   const { contents, record } = directory;

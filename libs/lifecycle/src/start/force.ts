@@ -17,7 +17,8 @@ export function decideForceNewCluster(startInput: StartInput, identity: Identity
   if (directory.corruption !== undefined)
     return refuse({ kind: "force-needs-whole-data", explanation: directory.corruption.explanation });
   if (flags.explicitIds !== undefined) return forceToExplicitId(startInput, identity);
-  // `--force-new-cluster` takes two steps. The first stores the new cluster id in the member record. Only the second lets the raft-node write that id into the log.
+  // `--force-new-cluster` takes two steps. The first stores the new cluster id in the member record. Only the
+  // second lets the raft-node write that id into the log.
   const clusterId = pendingClusterId(identity);
   if (clusterId === undefined) return storeNewClusterId(startInput, identity);
   const clusterToken = flags.explicitCluster;
@@ -48,7 +49,12 @@ function pendingClusterId({ forced: usedForceFlag, clusterId }: Identity): bigin
   return usedForceFlag?.clusterId === clusterId ? undefined : usedForceFlag?.clusterId;
 }
 
-/** Whether `--force-new-cluster` is only left over from an earlier start, and must be ignored. The member can't decide that from the cluster's state, because a lost majority looks like one that is slow to start. So the flag takes effect only if the last start didn't have it, or if it comes with a new `--initial-cluster-token`. */
+/**
+ * Whether `--force-new-cluster` is only left over from an earlier start, and must be ignored. The member
+ * can't decide that from the cluster's state, because a lost majority looks like one that is slow to start.
+ * So the flag takes effect only if the last start didn't have it, or if it comes with a new
+ * `--initial-cluster-token`.
+ */
 function isForceFlagLeftOver({ flags, directory: { record } }: StartInput, identity: Identity): boolean {
   const { forced: usedForceFlag, clusterId, cluster } = identity;
   if (flags.explicitIds === undefined)
@@ -56,7 +62,9 @@ function isForceFlagLeftOver({ flags, directory: { record } }: StartInput, ident
       usedForceFlag?.clusterId === clusterId &&
       [undefined, usedForceFlag.token, cluster].includes(flags.explicitCluster)
     );
-  // With explicit ids, `--cluster-id` names the cluster that the flag creates. The flag has taken effect at an earlier start if that cluster has existed already. Two things prove that: the data were barred from voting (retired) in that cluster, or a recovery has replaced it.
+  // With explicit ids, `--cluster-id` names the cluster that the flag creates. The flag has taken effect at
+  // an earlier start if that cluster has existed already. Two things prove that: the data were barred from
+  // voting (retired) in that cluster, or a recovery has replaced it.
   const { notedSuccessor: storedSuccessorLineage } = record;
   const isReplaced =
     storedSuccessorLineage !== undefined && findAncestor(storedSuccessorLineage, identity) !== undefined;
@@ -69,7 +77,8 @@ function isForceFlagLeftOver({ flags, directory: { record } }: StartInput, ident
  */
 function forceToExplicitId({ directory, randomIds }: StartInput, identity: Identity): Step {
   const { clusterId, memberId } = identity;
-  // The same cluster id can be forced twice: if an older disk is put back while the flags stay the same. A random nonce in the lineage tells the two resulting clusters apart.
+  // The same cluster id can be forced twice: if an older disk is put back while the flags stay the same. A
+  // random nonce in the lineage tells the two resulting clusters apart.
   const lineageNonce = deriveLineageMark(new Map([[memberId, randomIds.directoryId]]));
   const isForcePending = (directory.anchor?.clusterId ?? clusterId) !== clusterId;
   const lineage = isForcePending

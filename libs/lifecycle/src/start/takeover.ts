@@ -31,9 +31,12 @@ export function decideTakeover(startInput: StartInput, etcd: NonNullable<DiskSta
 }
 
 /**
- * Protects data that an operator has just restored with etcd's tools, and that Quorate has taken over. Without this, the member could give them up in order to join a recovered cluster.
+ * Protects data that an operator has just restored with etcd's tools, and that Quorate has taken over.
+ * Without this, the member could give them up in order to join a recovered cluster.
  *
- * A cluster that was recovered from a backup claims to replace every cluster with the backup's id, and etcd's restore brings that id back. But the operator has restored these data on purpose. So the member records that fact, and only an operator may end one of the two clusters.
+ * A cluster that was recovered from a backup claims to replace every cluster with the backup's id, and etcd's
+ * restore brings that id back. But the operator has restored these data on purpose. So the member records
+ * that fact, and only an operator may end one of the two clusters.
  */
 export function protectRestoredData(startInput: StartInput): Step | undefined {
   const { record } = startInput.directory;

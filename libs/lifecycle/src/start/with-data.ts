@@ -24,7 +24,11 @@ import { confirmMove } from "./confirm-move";
 import { decideForceNewCluster } from "./force";
 import { resolveIdentity } from "./identity";
 
-/** How long a starting member waits for a leader after it has switched its data to a recovered cluster. The wait only has to cover the time for the brokers to connect, because the member from which the recovery started becomes leader at once. */
+/**
+ * How long a starting member waits for a leader after it has switched its data to a recovered cluster. The
+ * wait only has to cover the time for the brokers to connect, because the member from which the recovery
+ * started becomes leader at once.
+ */
 const RECOVERED_LEADER_WAIT_MS = 3000;
 
 /** Returns the next step of a member with a used directory. The first case that applies decides. */
@@ -43,11 +47,17 @@ export function decideWithData(startInput: StartInput): Step {
     checkSuccessorAtStart(startInput, identity) ??
     healUnusableData(startInput, identity) ??
     confirmMembership(startInput, identity) ??
-    (startInput.directory.contents === "member" ? runWithData(startInput, identity) : replaceLostData(startInput, identity))
+    (startInput.directory.contents === "member"
+      ? runWithData(startInput, identity)
+      : replaceLostData(startInput, identity))
   );
 }
 
-/** Refuses to start a separate raft-node if `--cluster` differs from the cluster name in its data. (`quorate member` simply uses the stored name. A raft-node can't do that, because its gateways take the cluster name from their own flags.) */
+/**
+ * Refuses to start a separate raft-node if `--cluster` differs from the cluster name in its data.
+ * (`quorate member` simply uses the stored name. A raft-node can't do that, because its gateways take the
+ * cluster name from their own flags.)
+ */
 function refuseOtherClusterName({ flags }: StartInput, { cluster }: Identity): Step | undefined {
   const hasOtherClusterName = flags.isSeparateNode && cluster !== flags.cluster;
   return hasOtherClusterName ? refuse({ kind: "other-cluster-name", stored: cluster }) : undefined;
@@ -100,7 +110,10 @@ function confirmMembership(startInput: StartInput, identity: Identity): Step | u
       return write({ ...withAddresses(record, { rejoin: rejoinUrls }), recovery: NONE, retirement });
     }
     case "pending": {
-      // A leader may never appear, because the member from which the recovery started may be lost for good. A further recovery is then needed. Only a running member can offer its data to that recovery, and find the resulting cluster. So after a while this member stops waiting, and runs without a leader. Its periodic check (`review`) restarts it once a leader appears.
+      // A leader may never appear, because the member from which the recovery started may be lost for good. A
+      // further recovery is then needed. Only a running member can offer its data to that recovery, and find
+      // the resulting cluster. So after a while this member stops waiting, and runs without a leader. Its
+      // periodic check (`review`) restarts it once a leader appears.
       const hasLeader =
         findLeader(startInput.responses.notices ?? [], lineageOf(record, clusterId)).kind === "leader";
       const stopsWaiting =

@@ -21,7 +21,9 @@ export function decideWithoutData(startInput: StartInput): Step {
       (wasNeverMember(startInput) ? joinRestoredCluster(startInput, explicitIds?.memberId) : undefined) ??
       joinUnderNewId(startInput)
     );
-  return whenEmpty === "added" || identity?.origin === "joined" ? joinAsAdded(startInput) : bootstrap(startInput);
+  return whenEmpty === "added" || identity?.origin === "joined"
+    ? joinAsAdded(startInput)
+    : bootstrap(startInput);
 }
 
 /**
@@ -42,7 +44,8 @@ function findFlagConflict(startInput: StartInput): RefusalReason | undefined {
   const isJoining = needsNewId(startInput);
   if (flags.forceNewCluster && !isJoining && (explicitIds !== undefined || whenEmpty === "found"))
     return { kind: "force-needs-data" };
-  // A directory with unknown files may be the data directory of a `quorate member`. A raft-node with `--join` must not start there. It would replace that member in the cluster, as if the member had lost its data.
+  // A directory with unknown files may be the data directory of a `quorate member`. A raft-node with `--join`
+  // must not start there. It would replace that member in the cluster, as if the member had lost its data.
   const areOtherFilesAllowed = flags.isSeparateNode
     ? hasAbandonedFormerId(startInput)
     : isJoining || whenEmpty === "found";

@@ -4,7 +4,10 @@ import { hexId } from "@quorate/base";
 /**
  * Cluster ids that show whether a cluster has reused the name of a former cluster.
  *
- * Brokers connect only if they have the same NATS cluster name. If `--force-new-cluster` keeps the cluster's name, the former members have that name too. To keep them away, the new cluster's brokers append the new cluster id to the name. Such an id ends with a checksum of its first half. So every member can tell from the id alone which name its broker must use.
+ * Brokers connect only if they have the same NATS cluster name. If `--force-new-cluster` keeps the cluster's
+ * name, the former members have that name too. To keep them away, the new cluster's brokers append the new
+ * cluster id to the name. Such an id ends with a checksum of its first half. So every member can tell from
+ * the id alone which name its broker must use.
  */
 
 /**

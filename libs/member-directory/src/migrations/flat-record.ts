@@ -39,7 +39,10 @@ export const FORMAT_1_RETIREMENT_SCHEMA = RETIRED_SCHEMA.pick({ clusterId: true,
   cause: RETIRED_SCHEMA.shape.state,
   kept: RETIRED_SCHEMA.shape.extraWrites,
 });
-const FORMAT_1_FAILOVER_SCHEMA = RECOVERY_ID_SCHEMA.extend({ held: FORK_SCHEMA, abandoned: z.array(ID).optional() });
+const FORMAT_1_FAILOVER_SCHEMA = RECOVERY_ID_SCHEMA.extend({
+  held: FORK_SCHEMA,
+  abandoned: z.array(ID).optional(),
+});
 export const FLAT_RECORD_SCHEMA = ADDRESSES_SCHEMA.omit({ own: true }).extend({
   directoryId: z.string().optional(),
   hasBegun: z.boolean(),
@@ -121,7 +124,11 @@ export function upgradeOldFiles(files: OldFiles): MemberRecord {
   return withRecoveryIntent(record, toRecoveryIntent(failoverOrder, replacedClusterLineage));
 }
 
-/** Merges the files of record format 1 into one flat record. Where `founding.json` or `admission.json` differs from `lifecycle.json`, it takes precedence. Those two files were written last, and some releases wrote only those two. */
+/**
+ * Merges the files of record format 1 into one flat record. Where `founding.json` or `admission.json` differs
+ * from `lifecycle.json`, it takes precedence. Those two files were written last, and some releases wrote only
+ * those two.
+ */
 function mergeOldFiles({
   record: storedRecord,
   bootstrap,
@@ -174,7 +181,11 @@ function toRecoveryState({
   return recoveryIntent === undefined ? { state } : { state: "applying", order: recoveryIntent, next: state };
 }
 
-/** Converts the format 1 fields that track the cancellation of a recovery. Several of the fields may be set at once: some releases didn't clear one field when they set the next, or the process was killed in between. The state "checking" then wins, so that the member checks again whether it can cancel the recovery. */
+/**
+ * Converts the format 1 fields that track the cancellation of a recovery. Several of the fields may be set at
+ * once: some releases didn't clear one field when they set the next, or the process was killed in between.
+ * The state "checking" then wins, so that the member checks again whether it can cancel the recovery.
+ */
 function toCancellationState({ outlivedBy, isUsed, cancelled }: FlatRecord): MemberRecord["cancellation"] {
   if (outlivedBy !== undefined) return { state: "checking", predecessorUrls: outlivedBy };
   if (cancelled !== undefined) return { state: "cancelled", recovery: cancelled };
@@ -186,7 +197,11 @@ function toSplitBrainState({ split }: FlatRecord): MemberRecord["splitBrain"] {
   return { state: split.isHeld ? "fenced" : "serving", clusterId: split.clusterId, otherSide: split.rival };
 }
 
-/** Converts a confirmed failover from record format 1 to the current format. Format 1 doesn't store the new cluster's first revision, so the failover can't be started anew. It is completed if the log already has the failover's entry, and is dropped otherwise. */
+/**
+ * Converts a confirmed failover from record format 1 to the current format. Format 1 doesn't store the new
+ * cluster's first revision, so the failover can't be started anew. It is completed if the log already has the
+ * failover's entry, and is dropped otherwise.
+ */
 function toRecoveryIntent(
   failoverIntent: z.infer<typeof FORMAT_1_FAILOVER_SCHEMA>,
   replacedClusterLineage: Lineage,

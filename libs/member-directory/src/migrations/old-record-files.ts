@@ -6,12 +6,20 @@ import { readJsonFileUnlessCorrupt } from "@quorate/storage";
 import * as z from "zod";
 import { readAnchor, LOG_DIRECTORY } from "../node/read-anchor";
 import { RECORD_FILE, RECORD_FORMAT } from "../record-schema";
-import { ADMISSION_FILE_SCHEMA, FLAT_RECORD_SCHEMA, BOOTSTRAP_FILE_SCHEMA, upgradeOldFiles } from "./flat-record";
+import {
+  ADMISSION_FILE_SCHEMA,
+  FLAT_RECORD_SCHEMA,
+  BOOTSTRAP_FILE_SCHEMA,
+  upgradeOldFiles,
+} from "./flat-record";
 
 export const BOOTSTRAP_FILE = "founding.json";
 const ADMISSION_FILE = "admission.json";
 
-const FLAT_RECORD_JSON = { format: RECORD_FORMAT, schema: FLAT_RECORD_SCHEMA.extend({ format: z.literal(1) }) };
+const FLAT_RECORD_JSON = {
+  format: RECORD_FORMAT,
+  schema: FLAT_RECORD_SCHEMA.extend({ format: z.literal(1) }),
+};
 
 /**
  * Reads a member's lifecycle record from the old format 1 files in a raft-node's directory. Returns

@@ -43,7 +43,10 @@ export function listQuarantined(dataDir: string): string[] {
   return namesWithPrefix(dataDir, QUARANTINE_PREFIX).map((name) => join(dataDir, name));
 }
 
-/** Checks whether a member may now quarantine its corrupt state or log, and fetch it again. Returns the reason if it may not, and `undefined` if it may. */
+/**
+ * Checks whether a member may now quarantine its corrupt state or log, and fetch it again. Returns the reason
+ * if it may not, and `undefined` if it may.
+ */
 export function reasonNotToQuarantine(
   dataDir: string,
   part: CorruptPart,
@@ -60,7 +63,8 @@ export function reasonNotToQuarantine(
       `the disk has no room for a new copy beside the corrupt one: it needs ${Math.ceil(neededBytes / MIB)} MiB, and has ` +
       `${Math.floor(freeBytes / MIB)}. Enlarge it, or move ${QUARANTINE_PREFIX}* and ${STATE_PREFIX}* out of ${dataDir}`
     );
-  // Enforces `--auto-heal-limit` for corrupt states. The member must do that itself. The leader limits how often members are replaced, but doesn't learn when a member only fetches its state again.
+  // Enforces `--auto-heal-limit` for corrupt states. The member must do that itself. The leader limits how
+  // often members are replaced, but doesn't learn when a member only fetches its state again.
   const recentlyQuarantinedStates = namesWithPrefix(dataDir, STATE_PREFIX).filter(
     (name) => Math.abs(now - quarantinedAt(join(dataDir, name))) < HOUR_MS,
   );

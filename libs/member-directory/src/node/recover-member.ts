@@ -50,7 +50,8 @@ export function recoverMember(dataDir: string): string | undefined {
   const quarantinePath = join(dataDir, nextNumberedName(dataDir, CORRUPT_STATE_PREFIX));
   const hasState = existsSync(join(dataDir, STATE_DIRECTORY));
   if (hasState) renameSync(join(dataDir, STATE_DIRECTORY), quarantinePath);
-  // Syncs the rename before the fence marker is removed. Otherwise a crash could leave the corrupt state in place without the marker.
+  // Syncs the rename before the fence marker is removed. Otherwise a crash could leave the corrupt state in
+  // place without the marker.
   syncDirectory(dataDir);
   if (hasState && lstatSync(quarantinePath).isDirectory())
     writeFileSync(join(quarantinePath, `${QUARANTINE_TIME_PREFIX}${Date.now()}`), "");

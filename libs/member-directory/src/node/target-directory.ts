@@ -25,7 +25,9 @@ export class RestoreTargetError extends Error {
 export async function fillDirectory<T>(target: string, fill: (directory: string) => Promise<T>): Promise<T> {
   const path = resolve(target);
   const targetExists = checkRestoreTarget(path);
-  const workDirectory = targetExists ? path : `${path}${TEMPORARY_DIRECTORY_SUFFIX}${randomBytes(4).toString("hex")}`;
+  const workDirectory = targetExists
+    ? path
+    : `${path}${TEMPORARY_DIRECTORY_SUFFIX}${randomBytes(4).toString("hex")}`;
   try {
     if (!targetExists) {
       mkdirSync(dirname(path), { recursive: true });

@@ -9,7 +9,10 @@ import { inferForced } from "../migrations/infer-forced";
 import { MEMBER_IDENTITY_SCHEMA } from "../record-schema";
 
 /** The format of `member.json`. `forced` is `null` if the last start had no `--force-new-cluster`. */
-const MEMBER_FILE_FORMAT = { format: 1, schema: MEMBER_IDENTITY_SCHEMA.extend({ forced: MEMBER_IDENTITY_SCHEMA.shape.forced.nullable() }) };
+const MEMBER_FILE_FORMAT = {
+  format: 1,
+  schema: MEMBER_IDENTITY_SCHEMA.extend({ forced: MEMBER_IDENTITY_SCHEMA.shape.forced.nullable() }),
+};
 
 /** The file that holds a member's identity. The file lies next to the subdirectory `member`. */
 export const MEMBER_FILE = "member.json";

@@ -72,7 +72,11 @@ function readStoredRecord(dataDir: string): MemberRecord | undefined {
   return readJsonFileUnlessCorrupt(join(dataDir, RECORD_FILE), RECORD_FILE_FORMAT) ?? readOldRecord(dataDir);
 }
 
-/** Infers the member's lifecycle record when there is no usable record file. A member with a Raft log may have voted, so it counts as active. A corrupt record file may have held a member id that the leader granted. In that case the id is read from the anchor file, which stores it too. */
+/**
+ * Infers the member's lifecycle record when there is no usable record file. A member with a Raft log may have
+ * voted, so it counts as active. A corrupt record file may have held a member id that the leader granted. In
+ * that case the id is read from the anchor file, which stores it too.
+ */
 function inferRecordFromLog(dataDir: string): MemberRecord {
   if (!existsSync(join(dataDir, LOG_DIRECTORY))) return NO_RECORD;
   const admittedId = existsSync(join(dataDir, RECORD_FILE)) ? readAnchor(dataDir)?.memberId : undefined;

@@ -19,7 +19,10 @@ const RECOVERED_FILE_FORMAT = {
     formerIds: z.array(ID),
     /** The peer URLs of a cluster that the member must join. */
     rejoin: z.array(z.string()).optional(),
-    /** The id of a replaced cluster that a restore with etcd's tools has brought back (`revivedClusterId` in the member record). */
+    /**
+     * The id of a replaced cluster that a restore with etcd's tools has brought back (`revivedClusterId` in
+     * the member record).
+     */
     rival: ID.optional(),
     /** The recovery that was cancelled, if the member is returning to the former cluster. */
     cancelled: RECOVERY_ID_SCHEMA.optional(),
@@ -66,7 +69,12 @@ export function withRecoveredFile(directory: string, record: MemberRecord): Memb
   };
 }
 
-/** Returns the cluster's lineage (its identity and the clusters that it has replaced). The lineage comes from the record, or else from the replaced cluster ids in `recovered.json`. That file may be stale, because it stays in place when an operator restores `member/`. So it is used only if the member's cluster id has the checksum that a recovery puts into such ids. */
+/**
+ * Returns the cluster's lineage (its identity and the clusters that it has replaced). The lineage comes from
+ * the record, or else from the replaced cluster ids in `recovered.json`. That file may be stale, because it
+ * stays in place when an operator restores `member/`. So it is used only if the member's cluster id has the
+ * checksum that a recovery puts into such ids.
+ */
 function resolveLineage(
   { identity, lineage }: MemberRecord,
   replacedClusterIds: readonly bigint[],

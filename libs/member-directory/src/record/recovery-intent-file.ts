@@ -18,7 +18,10 @@ export const SUCCESSION_FORMAT = 1;
 
 const RECOVERY_INTENT_JSON = { format: SUCCESSION_FORMAT, schema: IN_PLACE_INTENT_SCHEMA };
 
-/** Returns true if the raft-node's directory has a recovery intent file. "In place" means that the recovery keeps using the data in this directory. */
+/**
+ * Returns true if the raft-node's directory has a recovery intent file. "In place" means that the recovery
+ * keeps using the data in this directory.
+ */
 export function hasInPlaceIntent(nodeDir: string): boolean {
   return existsSync(join(nodeDir, SUCCESSION_FILE));
 }

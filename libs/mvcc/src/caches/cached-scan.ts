@@ -12,7 +12,10 @@ const CHUNK_ROWS = { first: 16, max: 256 };
 /** The size limit of a chunk. A row limit alone is not enough, because a row may have several KiB. */
 const CHUNK_BYTES_MAX = 256 * 1024;
 
-/** The memory block (arena) into which cached keys are copied. It is separate from that of the rows, so that a caller that retains a key doesn't keep the memory of rows alive. */
+/**
+ * The memory block (arena) into which cached keys are copied. It is separate from that of the rows, so that a
+ * caller that retains a key doesn't keep the memory of rows alive.
+ */
 const KEY_ARENA = new ByteArena();
 const ROW_ARENA = new ByteArena();
 

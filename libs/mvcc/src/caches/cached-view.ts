@@ -90,7 +90,10 @@ export class CachedView implements ReadView {
     return new CachedScan({ from, to, options }, { engine, cache, isZeroCopy: this.#isZeroCopy });
   }
 
-  /** Reads many rows at once from the engine, with their keys as binary strings. Returns `undefined` if the caller must use `scan` instead, as when the cache can serve the start of the range. */
+  /**
+   * Reads many rows at once from the engine, with their keys as binary strings. Returns `undefined` if the
+   * caller must use `scan` instead, as when the cache can serve the start of the range.
+   */
   readNamed(column: MvccColumn, scan: NamedScan): NamedRows | undefined {
     if (column === "latest" && this.cache.isCompleteAt(scan.from)) return undefined;
     return this.engine.readNamed?.(column, scan);

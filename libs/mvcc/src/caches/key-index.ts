@@ -7,7 +7,9 @@ interface Page {
   readonly from: Uint8Array;
   /** The addresses of the page's records, in key order. Only the first `size` are in use. */
   readonly addresses: Int32Array;
-  /** For each address, a few bits of its key's hash. Lookups search these tags before they compare any keys. */
+  /**
+   * For each address, a few bits of its key's hash. Lookups search these tags before they compare any keys.
+   */
   readonly tags: Uint16Array;
   /** The number of keys in the page. */
   size: number;
@@ -97,9 +99,14 @@ export class KeyIndex {
   find(key: Uint8Array): boolean {
     const tag = hashTag(key);
     // Try the cursor's slot and the next one first, because keys are often looked up twice, or in order.
-    if (this.#trySlot(this.#cursorSlot, key, tag) || this.#trySlot(this.#cursorSlot + 1, key, tag)) return true;
+    if (this.#trySlot(this.#cursorSlot, key, tag) || this.#trySlot(this.#cursorSlot + 1, key, tag))
+      return true;
     this.#seekPage(key);
-    for (let slot = this.#cursorPage.tags.indexOf(tag); slot >= 0; slot = this.#cursorPage.tags.indexOf(tag, slot + 1))
+    for (
+      let slot = this.#cursorPage.tags.indexOf(tag);
+      slot >= 0;
+      slot = this.#cursorPage.tags.indexOf(tag, slot + 1)
+    )
       if (this.#trySlot(slot, key, tag)) return true;
     return false;
   }
@@ -159,7 +166,8 @@ export class KeyIndex {
     const startSlot = this.#cursorSlot;
     let endSlot = size;
     let restOfRangeStart = this.#pages[this.#cursorPageIndex + 1]?.from;
-    if (restOfRangeStart !== undefined && to !== undefined && equalBytes(to, restOfRangeStart)) restOfRangeStart = undefined;
+    if (restOfRangeStart !== undefined && to !== undefined && equalBytes(to, restOfRangeStart))
+      restOfRangeStart = undefined;
     else if (to !== undefined && isBefore(to, restOfRangeStart)) {
       this.#seekInPage(to);
       endSlot = this.#cursorSlot;
@@ -199,7 +207,8 @@ export class KeyIndex {
   /**
    * Moves the cursor to the start of the key's page, by binary search.
    *
-   * Keys often have long common prefixes, which the comparisons skip. That is safe: if the key shares a prefix with the lower and the upper bound of the search, then all keys between them have that prefix too.
+   * Keys often have long common prefixes, which the comparisons skip. That is safe: if the key shares a
+   * prefix with the lower and the upper bound of the search, then all keys between them have that prefix too.
    */
   #seekPage(key: Uint8Array): void {
     const pages = this.#pages;

@@ -1,9 +1,17 @@
 /**
  * Caches the current key-values in memory, in key order.
  *
- * Each row that comes from the engine is an `ArrayBuffer` of its own. Allocating and collecting those takes most of the time of a list request. So the cache packs its data into large memory blocks (slabs). One record holds a key, its row of the `latest` column and its large value. Writes update the cache. If the whole store fits, then gets, lists and the lookups of puts need the engine only for large values: those that the cache hasn't loaded yet, or that are too large for it.
+ * Each row that comes from the engine is an `ArrayBuffer` of its own. Allocating and collecting those takes
+ * most of the time of a list request. So the cache packs its data into large memory blocks (slabs). One
+ * record holds a key, its row of the `latest` column and its large value. Writes update the cache. If the
+ * whole store fits, then gets, lists and the lookups of puts need the engine only for large values: those
+ * that the cache hasn't loaded yet, or that are too large for it.
  *
- * The cache returns views into its slabs. Reads only add records, so the views stay valid until the next `change` or `reclaim`. `reclaim` defragments the slabs: it moves the live records out of the emptiest one. If memory is short, it evicts from the oldest slab instead. A record that was read since it was written then gets a second chance. An unread record loses its large value at its first eviction, and is removed at its second.
+ * The cache returns views into its slabs. Reads only add records, so the views stay valid until the next
+ * `change` or `reclaim`. `reclaim` defragments the slabs: it moves the live records out of the emptiest one.
+ * If memory is short, it evicts from the oldest slab instead. A record that was read since it was written
+ * then gets a second chance. An unread record loses its large value at its first eviction, and is removed at
+ * its second.
  */
 import { EMPTY_BYTES } from "@quorate/base";
 import type { KeyValue, Revision } from "../model/types";
@@ -33,7 +41,10 @@ const WATERMARKS = { full: 5 / 8, evict: 7 / 8, index: 1 / 2 };
  * would make each write move more records.
  */
 const FRAGMENTATION_MAX = 1 / 3;
-/** The base number of slabs (memory blocks) that one `reclaim` call may free. The call may free this many more for each slab that was filled since the last call. */
+/**
+ * The base number of slabs (memory blocks) that one `reclaim` call may free. The call may free this many more
+ * for each slab that was filled since the last call.
+ */
 const SLABS_PER_RECLAIM = 4;
 /**
  * How much memory in freed slabs is retained for reuse: this fraction of the used memory, at least one slab
@@ -41,7 +52,9 @@ const SLABS_PER_RECLAIM = 4;
  */
 const SPARE_MEMORY = { fraction: 1 / 4, bytesMax: 16 * 1024 * 1024 };
 
-/** What a read missed in the cache. The admission policy tracks misses of rows and of large values separately. */
+/**
+ * What a read missed in the cache. The admission policy tracks misses of rows and of large values separately.
+ */
 const MISS_KIND = { rows: 1, values: 2 };
 
 /** The first rows of a range. */
@@ -78,7 +91,10 @@ export class KeyValueCache {
   readonly #slabs: Slabs;
   readonly #index: KeyIndex;
   readonly #misses = new RecentMisses();
-  /** The addresses of the records with large values that writes have replaced since the last `reclaim`. They are remembered, because the events for watchers are about to need these previous values. */
+  /**
+   * The addresses of the records with large values that writes have replaced since the last `reclaim`. They
+   * are remembered, because the events for watchers are about to need these previous values.
+   */
   readonly #supersededAddresses: Address[] = [];
   /**
    * The addresses of the replaced records, by main revision and sub-revision. The addresses are moved here
@@ -212,9 +228,11 @@ export class KeyValueCache {
       if (oldAddress !== undefined) this.#deleteRecordAtCursor();
       return;
     }
-    // In a full cache, a large value is stored only if the key's previous value was cached too. Otherwise values that nobody reads would displace the small `latest` rows, which every write must look up.
+    // In a full cache, a large value is stored only if the key's previous value was cached too. Otherwise
+    // values that nobody reads would displace the small `latest` rows, which every write must look up.
     const shouldCacheValue =
-      (hadValue || !this.#isAboveFullWatermark) && this.#canStoreRecord(key.length + row.length + value.length);
+      (hadValue || !this.#isAboveFullWatermark) &&
+      this.#canStoreRecord(key.length + row.length + value.length);
     const cachedValue = shouldCacheValue ? value : EMPTY_BYTES;
     if (oldAddress !== undefined && cachedValue.length === 0 && slabs.overwrite(oldAddress, row)) return;
     if (!shouldCacheValue && !this.#canStoreRecord(key.length + row.length)) {

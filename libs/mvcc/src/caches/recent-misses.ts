@@ -8,9 +8,15 @@ const HASH_SLOT_COUNT = 8192;
  * than the cache, so such a scan evicts nothing.
  */
 export class RecentMisses {
-  /** The total bytes of all misses so far. It starts at 1, because 0 marks an empty slot in the hash table. */
+  /**
+   * The total bytes of all misses so far. It starts at 1, because 0 marks an empty slot in the hash table.
+   */
   #missedBytes = 1;
-  /** A hash table that tells when each read last missed. "When" is the value that `#missedBytes` had at that miss, or 0 for never. The table is indexed by the hash of the read's first key. A hash collision is harmless: the read's rows are only cached too early. */
+  /**
+   * A hash table that tells when each read last missed. "When" is the value that `#missedBytes` had at that
+   * miss, or 0 for never. The table is indexed by the hash of the read's first key. A hash collision is
+   * harmless: the read's rows are only cached too early.
+   */
   #missedBytesAtLastMiss: Float64Array | undefined;
 
   /**

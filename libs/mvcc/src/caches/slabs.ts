@@ -39,7 +39,9 @@ export interface Slab {
 const RECORD_HEADER_BYTES = 12;
 const FLAG_REMOVED = 1;
 const FLAG_WAS_READ = 2;
-/** The number of low bits in a header's first word that hold flags. The key length is in the bits above them. */
+/**
+ * The number of low bits in a header's first word that hold flags. The key length is in the bits above them.
+ */
 const FLAG_BITS = 2;
 /** The largest record, as a fraction of a slab. Larger records would waste too much at the end of a slab. */
 const RECORD_FRACTION_MAX = 1 / 4;
@@ -227,7 +229,8 @@ export class Slabs {
   /**
    * Frees a closed slab for reuse.
    *
-   * @param evacuate Is called for each live record before the slab is freed. It must remove the record from this slab.
+   * @param evacuate Is called for each live record before the slab is freed. It must remove the record from
+   *   this slab.
    */
   free(slab: Slab, evacuate: (address: Address) => void): void {
     const { words, number: slabNumber, usedBytes } = slab;

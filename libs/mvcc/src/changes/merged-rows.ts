@@ -64,7 +64,8 @@ export class MergedRows implements RowIterator {
       }
       const nextChangeLink = this.#nextChangeInBounds();
       if (nextChangeLink === undefined) return this.#takeStoredRow();
-      const comparison = this.#storedRow === undefined ? 1 : this.#compareKeys(this.#storedRow.key, nextChangeLink.key);
+      const comparison =
+        this.#storedRow === undefined ? 1 : this.#compareKeys(this.#storedRow.key, nextChangeLink.key);
       if (comparison < 0) return this.#takeStoredRow();
       if (comparison === 0) this.#isStoredRowLoaded = false; // the change replaces this row
       this.#nextChangeLink = reverse ? nextChangeLink.previous : nextChangeLink.next;

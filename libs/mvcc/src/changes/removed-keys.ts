@@ -24,7 +24,10 @@ export class RemovedKeys {
   /** The keys of the deletion that is in progress. */
   #pendingKeyStrings: string[] = [];
   #pendingLiveBytes: number[] = [];
-  /** The bulk-deleted keys that a later command of the same batch has accessed. Such a key is "materialized": the batch tracks it with an object of its own (`LatestEntry`), like any other changed key. */
+  /**
+   * The bulk-deleted keys that a later command of the same batch has accessed. Such a key is "materialized":
+   * the batch tracks it with an object of its own (`LatestEntry`), like any other changed key.
+   */
   readonly #materializedKeys = new Set<string>();
   /**
    * The revision that deleted each key. The map is filled lazily, when a key between the lowest and the
@@ -93,7 +96,11 @@ export class RemovedKeys {
     return this.#spans.flatMap(({ names: keyStrings, liveBytes, main: deleteRevision }) => {
       const isRemaining = (_element: unknown, index: number): boolean =>
         !this.#materializedKeys.has(keyStrings[index]!);
-      const remaining = { names: keyStrings.filter(isRemaining), liveBytes: liveBytes.filter(isRemaining), main: deleteRevision };
+      const remaining = {
+        names: keyStrings.filter(isRemaining),
+        liveBytes: liveBytes.filter(isRemaining),
+        main: deleteRevision,
+      };
       return remaining.names.length === 0 ? [] : remaining;
     });
   }

@@ -43,7 +43,10 @@ const PAGE_LINKS_MAX = 256;
 
 /** A run of consecutive list nodes, held in an array so that a key can be found by binary search. */
 interface Page<T> {
-  /** The page's lower bound. The keys of this page are at or above it, and the keys of all earlier pages are below it. */
+  /**
+   * The page's lower bound. The keys of this page are at or above it, and the keys of all earlier pages are
+   * below it.
+   */
   readonly key: Uint8Array;
   readonly links: Link<T>[];
 }
@@ -94,7 +97,12 @@ export class SortedRows<T extends ChangedRow> {
     const { links } = this.#pages[pageIndex]!;
     const index = indexOfKey(links, key);
     const next = links[index] ?? links.at(-1)?.next;
-    const link: Link<T> = { key, change, previous: next === undefined ? this.#lastLink : next.previous, next };
+    const link: Link<T> = {
+      key,
+      change,
+      previous: next === undefined ? this.#lastLink : next.previous,
+      next,
+    };
     if (link.previous !== undefined) link.previous.next = link;
     if (next === undefined) this.#lastLink = link;
     else next.previous = link;

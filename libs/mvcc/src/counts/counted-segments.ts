@@ -15,7 +15,10 @@ export interface KeyTotals {
 export interface Segment extends KeyTotals {
   from: Uint8Array;
   readonly to: Uint8Array | undefined;
-  /** The number of keys that this key range had when it was counted by reading them. The number can exceed the target number of keys per range, because very long keys can't serve as range boundaries. */
+  /**
+   * The number of keys that this key range had when it was counted by reading them. The number can exceed the
+   * target number of keys per range, because very long keys can't serve as range boundaries.
+   */
   readonly readCount?: number;
 }
 
@@ -121,7 +124,11 @@ export class CountedSegments {
     }
   }
 
-  /** Returns the last part of a range that has at least `keyCount` keys, or all keys if the range has fewer. The part consists of whole segments (counted key ranges). Returns `undefined` unless the segments cover exactly the given range. */
+  /**
+   * Returns the last part of a range that has at least `keyCount` keys, or all keys if the range has fewer.
+   * The part consists of whole segments (counted key ranges). Returns `undefined` unless the segments cover
+   * exactly the given range.
+   */
   tail(from: Uint8Array, to: Uint8Array | undefined, keyCount: number): RangeTail | undefined {
     if (this.sum(from, to) === undefined) return undefined;
     const tail = { from, to, count: 0 };
@@ -225,7 +232,11 @@ export class CountedSegments {
     for (const segment of this.#segments) {
       const fitsIntoPrevious =
         previousSegment !== undefined && previousSegment.count + segment.count <= this.#targetKeysPerSegment;
-      if (fitsIntoPrevious && previousSegment!.to !== undefined && isSameBoundary(previousSegment!.to, segment.from)) {
+      if (
+        fitsIntoPrevious &&
+        previousSegment!.to !== undefined &&
+        isSameBoundary(previousSegment!.to, segment.from)
+      ) {
         previousSegment = {
           from: previousSegment!.from,
           to: segment.to,

@@ -18,11 +18,17 @@ import type {
 } from "../model/view";
 
 export interface CountedViewOptions {
-  /** The memory limit for the cached key counts of the current revision. The default is 4 MiB, which is enough to count ranges of ten million keys within milliseconds. */
+  /**
+   * The memory limit for the cached key counts of the current revision. The default is 4 MiB, which is enough
+   * to count ranges of ten million keys within milliseconds.
+   */
   readonly bytesMax?: number;
   /** The target number of keys in each key range whose count is cached. See `KeyCountsOptions`. */
   readonly segmentKeys?: number;
-  /** Is called for each key that is counted or created. So when the whole store is counted, the callback has seen every key. The key is valid only during the call, and may be passed more than once. */
+  /**
+   * Is called for each key that is counted or created. So when the whole store is counted, the callback has
+   * seen every key. The key is valid only during the call, and may be passed more than once.
+   */
   readonly onKey?: ((key: Uint8Array) => void) | undefined;
 }
 
@@ -96,7 +102,10 @@ export class CountedView implements ReadView {
       : { ...keyCount, tail: this.#currentCounts.tail(from, to, tailKeyCount) };
   }
 
-  /** Records that a page of a paginated list was served, so that the request for the next page needn't count the remaining keys again. */
+  /**
+   * Records that a page of a paginated list was served, so that the request for the next page needn't count
+   * the remaining keys again.
+   */
   recordPage(page: ListPage): void {
     const countRemainingKeys = (): number | undefined => {
       const { count, next } = this.#currentCounts.count(page.from, page.to, FIRST_PAGE_READS_MAX);

@@ -48,8 +48,8 @@ export interface KeyCountsOptions {
   /** The memory limit for the cached counts. */
   readonly bytesMax: number;
   /**
-   * The target number of keys in a segment (a key range whose count is cached). The default is 512. That many keys take a
-   * millisecond or two to read.
+   * The target number of keys in a segment (a key range whose count is cached). The default is 512. That many
+   * keys take a millisecond or two to read.
    */
   readonly segmentKeys?: number;
 }
@@ -127,13 +127,17 @@ export class KeyCounts {
     if (!isBefore(from, to)) return { count: 0, bytes: 0, read: 0, next: undefined };
     const cachedTotals = this.#segments.sum(from, to);
     if (cachedTotals !== undefined) return { ...cachedTotals, read: 0, next: undefined };
-    const areBoundsShortEnoughToCache = from.length <= BOUNDARY_BYTES_MAX && (to?.length ?? 0) <= BOUNDARY_BYTES_MAX;
+    const areBoundsShortEnoughToCache =
+      from.length <= BOUNDARY_BYTES_MAX && (to?.length ?? 0) <= BOUNDARY_BYTES_MAX;
     const scannedSize = this.#countByReading(
       from,
       to,
       areBoundsShortEnoughToCache ? SHORT_RANGE_FRACTION * this.#segments.segmentKeys : keysToReadMax,
     );
-    if (!areBoundsShortEnoughToCache || (scannedSize.next === undefined && !this.#recordCountAndCheckIfFrequent(from)))
+    if (
+      !areBoundsShortEnoughToCache ||
+      (scannedSize.next === undefined && !this.#recordCountAndCheckIfFrequent(from))
+    )
       return scannedSize;
     const rangeSize = this.#countSegments(Uint8Array.from(from), to && Uint8Array.from(to), keysToReadMax);
     this.#segments.enforceMemoryLimit();
@@ -157,7 +161,10 @@ export class KeyCounts {
     return isBefore(emptyRange.to, to) ? emptyRange.to : to!;
   }
 
-  /** Returns the key at which the cumulative size of a range exceeds `bytes`, or `undefined` if finding it would take many reads. `measure` must have been called for the range before. */
+  /**
+   * Returns the key at which the cumulative size of a range exceeds `bytes`, or `undefined` if finding it
+   * would take many reads. `measure` must have been called for the range before.
+   */
   keyAtByte(from: Uint8Array, to: Uint8Array | undefined, bytes: number): Uint8Array | undefined {
     const afterWholeSegments = this.#segments.skip(from, bytes);
     using keys = this.#openKeys(afterWholeSegments.from, to);
@@ -202,7 +209,11 @@ export class KeyCounts {
       const endKeyString = to && binaryString(to);
       const firstIndex = index;
       let removedBytes = 0;
-      for (; index < keyStrings.length && (endKeyString === undefined || keyStrings[index]! < endKeyString); index += 1)
+      for (
+        ;
+        index < keyStrings.length && (endKeyString === undefined || keyStrings[index]! < endKeyString);
+        index += 1
+      )
         removedBytes += liveBytes[index]!;
       this.#segments.change(key, firstIndex - index, -removedBytes);
     }
@@ -220,7 +231,9 @@ export class KeyCounts {
   }
 
   /**
-   * Splits the segment (counted key range) that contains `boundary`, if that segment has grown large. One call reads about `readMax` keys. Without the split, a later count that starts or ends at `boundary` would read the rest of the segment at once, which could be any number of keys.
+   * Splits the segment (counted key range) that contains `boundary`, if that segment has grown large. One
+   * call reads about `readMax` keys. Without the split, a later count that starts or ends at `boundary` would
+   * read the rest of the segment at once, which could be any number of keys.
    *
    * @returns False if there was nothing to do.
    */
@@ -273,7 +286,11 @@ export class KeyCounts {
       if (segment === undefined) {
         const nextSegmentStart = this.#segments.nextSegmentStart(currentKey);
         const end = nextSegmentStart !== undefined && isBefore(nextSegmentStart, to) ? nextSegmentStart : to;
-        const segments = this.#readSegments(currentKey, end, Math.min(readMax - keysRead, KEYS_PER_READ_STEP_MAX));
+        const segments = this.#readSegments(
+          currentKey,
+          end,
+          Math.min(readMax - keysRead, KEYS_PER_READ_STEP_MAX),
+        );
         this.#segments.add(segments);
         for (const addedSegment of segments) keysRead += addedSegment.count;
         continue;

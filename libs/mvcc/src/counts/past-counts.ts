@@ -44,9 +44,15 @@ type KeysRead = Omit<KeyCount, "count">;
  */
 export type OpenPastKeys = (revision: Revision, from: Uint8Array, to: Uint8Array | undefined) => KeyReader;
 
-/** The heap memory of a checkpoint (a remembered position in a paginated list) and of its list, without their keys. */
+/**
+ * The heap memory of a checkpoint (a remembered position in a paginated list) and of its list, without their
+ * keys.
+ */
 const CHECKPOINT_OVERHEAD_BYTES = 400;
-/** The maximum number of keys that one count reads to get from the nearest checkpoint (a remembered position in a paginated list) to the start of the requested range. */
+/**
+ * The maximum number of keys that one count reads to get from the nearest checkpoint (a remembered position
+ * in a paginated list) to the start of the requested range.
+ */
 const KEYS_FROM_CHECKPOINT_MAX = 10_000;
 
 export class PastCounts {
@@ -63,8 +69,10 @@ export class PastCounts {
   /**
    * Counts the keys of a range at a past revision.
    *
-   * @param readMax The count stops after it has read this many keys. It may read twice as many if `from` is far from a checkpoint (a position in the list up to which the keys are counted). At least 1.
-   * @returns The count. If its `next` equals `from`, only keys before `from` were read so far. The caller must then call again.
+   * @param readMax The count stops after it has read this many keys. It may read twice as many if `from` is
+   *   far from a checkpoint (a position in the list up to which the keys are counted). At least 1.
+   * @returns The count. If its `next` equals `from`, only keys before `from` were read so far. The caller
+   *   must then call again.
    */
   count(revision: Revision, from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeyCount {
     if (!isBefore(from, to)) return { count: 0, read: 0, next: undefined };
@@ -125,7 +133,10 @@ export class PastCounts {
     this.#addCheckpoint(list, next, rank + count);
   }
 
-  /** Returns the last checkpoint (a key, with the number of the list's keys before it) at or before `from`. If there is none, a new list begins at `from`. */
+  /**
+   * Returns the last checkpoint (a key, with the number of the list's keys before it) at or before `from`. If
+   * there is none, a new list begins at `from`.
+   */
   #checkpointBefore(revision: Revision, from: Uint8Array, to: Uint8Array | undefined): Checkpoint {
     const listId = to === undefined ? `${revision}` : `${revision} ${binaryString(to)}`;
     const checkpoints = this.#lists.get(listId)?.checkpoints ?? [];
@@ -136,7 +147,10 @@ export class PastCounts {
     return this.#addCheckpoint(list, from, 0);
   }
 
-  /** Counts the keys from a checkpoint (a remembered position in a list) to `to`. If there are more than `readMax` keys, the count stops there and adds a new checkpoint. */
+  /**
+   * Counts the keys from a checkpoint (a remembered position in a list) to `to`. If there are more than
+   * `readMax` keys, the count stops there and adds a new checkpoint.
+   */
   #countFromCheckpoint(
     revision: Revision,
     { list, key, rank }: Checkpoint,

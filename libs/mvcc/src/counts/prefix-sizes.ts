@@ -32,7 +32,10 @@ const SLASH = 0x2f;
 const PAGE_PARTS_MAX = 200;
 /** A page of prefix sizes ends early once its prefixes and keys have this total length. */
 const PAGE_NAME_BYTES_MAX = 128 * 1024;
-/** How many keys are sampled to find the large sub-prefixes. The samples are evenly spaced by cumulative bytes. So every sub-prefix with more than 1/32 of the bytes contains a sample, and is found. */
+/**
+ * How many keys are sampled to find the large sub-prefixes. The samples are evenly spaced by cumulative
+ * bytes. So every sub-prefix with more than 1/32 of the bytes contains a sample, and is found.
+ */
 const SAMPLE_COUNT = 32;
 /** How many rows the measurement reads before it yields to other work. */
 const ROWS_PER_STEP = 250;
@@ -76,7 +79,9 @@ export function* prefixSizes(view: CountedView, prefix: Uint8Array, from: Uint8A
   let firstUnlistedKey = from.length === 0 ? nextKey : undefined;
   for (
     let samplePosition = 0.5;
-    samplePosition < SAMPLE_COUNT && firstUnlistedKey !== undefined && listedNameBytes < 2 * PAGE_NAME_BYTES_MAX;
+    samplePosition < SAMPLE_COUNT &&
+    firstUnlistedKey !== undefined &&
+    listedNameBytes < 2 * PAGE_NAME_BYTES_MAX;
     samplePosition += 1
   ) {
     const key = view.keyAtByte(prefix, prefixEnd, (total.bytes * samplePosition) / SAMPLE_COUNT);

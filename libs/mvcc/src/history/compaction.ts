@@ -10,7 +10,10 @@ import type { ReadView, ScanOptions, WriteBatch } from "../model/view";
  * its own pace. Reads are unaffected by that, because all deleted rows are below the compact revision.
  */
 export interface CompactionProgress {
-  /** The revision up to which the deletion is finished: all versions superseded at or before it are deleted. -1 before the first compaction. */
+  /**
+   * The revision up to which the deletion is finished: all versions superseded at or before it are deleted.
+   * -1 before the first compaction.
+   */
   readonly done: Revision;
   /** The revision that the current run compacts up to; equal to `done` when idle. */
   readonly target: Revision;
@@ -41,7 +44,9 @@ export interface CompactionStep {
 }
 
 export interface CompactionLimits {
-  /** The units of work that one step may do. A unit is about one event read, one row deleted, or 4 KiB read. */
+  /**
+   * The units of work that one step may do. A unit is about one event read, one row deleted, or 4 KiB read.
+   */
   readonly budget: number;
   /** Values up to this length are always stored inline, in the row of their version. */
   readonly inlineBytesMax: number;
@@ -64,11 +69,11 @@ const SMALL_STEP_SCAN_OPTIONS: ScanOptions = { aheadBytesMax: 16 * 1024 };
  * Stops after about `budget` units of work. Each event read, each further row deleted and every 4 KiB read
  * count as one unit, so a step takes about the same time in every store. A row is always read completely.
  *
- * Each superseded version has an event that records its revision and size. So a step reads the events, and the
- * short rows of versions whose events don't tell where the value is. The size of the database doesn't matter.
- * Reading starts where the last step ended. The part before that position has only rows that are kept for their large values, and
- * RocksDB's tombstones, which a scan would have to skip one by one. Rows may be deleted twice, so a crash at
- * any point does no harm.
+ * Each superseded version has an event that records its revision and size. So a step reads the events, and
+ * the short rows of versions whose events don't tell where the value is. The size of the database doesn't
+ * matter. Reading starts where the last step ended. The part before that position has only rows that are kept
+ * for their large values, and RocksDB's tombstones, which a scan would have to skip one by one. Rows may be
+ * deleted twice, so a crash at any point does no harm.
  */
 export function compactEvents(
   view: ReadView,
@@ -111,7 +116,9 @@ export function compactEvents(
         const version = supersededVersions.take(events, index, readSupersededValueLocation(row.value));
         for (const [column, key] of version.rows) batch.del(column, key);
         freedBytes += version.bytes;
-        // Deleting rows costs extra work units only if a lookup was needed to find them. Without a lookup, the event's own work unit covers the deletion. A higher charge would make the compaction of small values fall behind the writes.
+        // Deleting rows costs extra work units only if a lookup was needed to find them. Without a lookup,
+        // the event's own work unit covers the deletion. A higher charge would make the compaction of small
+        // values fall behind the writes.
         if (version.readBytes > 0) workDone += version.rows.length - 1 + workUnitsToRead(version.readBytes);
       }
       eventsToSkip = 0;
@@ -130,7 +137,10 @@ export function compactEvents(
     rows[Symbol.dispose]();
   }
   const resumeRowKey = copyBytes(firstEventRow(view, targetRevision));
-  return { progress: { done: targetRevision, target: targetRevision, row: resumeRowKey, finishedEvents: 0 }, freedBytes };
+  return {
+    progress: { done: targetRevision, target: targetRevision, row: resumeRowKey, finishedEvents: 0 },
+    freedBytes,
+  };
 }
 
 function workUnitsToRead(bytes: number): number {

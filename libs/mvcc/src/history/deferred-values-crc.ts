@@ -40,7 +40,9 @@ const PENDING_CHUNKS_MAX = 65_536;
  */
 export class DeferredValuesCrc implements Disposable {
   readonly #eventRows: RowIterator;
-  /** The CRC of the start of the stream, up to the first chunk whose CRC hasn't been merged into this one yet. */
+  /**
+   * The CRC of the start of the stream, up to the first chunk whose CRC hasn't been merged into this one yet.
+   */
   #combinedCrc = 0;
   #chunks: Chunk[] = [];
   #combinedChunkCount = 0;
@@ -92,7 +94,8 @@ export class DeferredValuesCrc implements Disposable {
   }
 
   /**
-   * Does one step of the deferred work. It reads and hashes one large value. Once all values are read, it merges the CRC of one chunk into the CRC of the stream.
+   * Does one step of the deferred work. It reads and hashes one large value. Once all values are read, it
+   * merges the CRC of one chunk into the CRC of the stream.
    *
    * @returns The number of bytes that were read.
    */

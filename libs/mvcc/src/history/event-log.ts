@@ -12,8 +12,8 @@ import type { ReadView } from "../model/view";
  * error. Keys and values are views into rows that stay valid. An iterator stays open until the generator has
  * ended.
  *
- * @param lastRevision The last revision to read. If it is omitted, the caller is expected to read many revisions, so the scan
- *   reads far ahead.
+ * @param lastRevision The last revision to read. If it is omitted, the caller is expected to read many
+ *   revisions, so the scan reads far ahead.
  */
 export function* readEvents(
   view: ReadView,
@@ -70,9 +70,11 @@ export function previousKeyValue(
 }
 
 /**
- * Like {@link previousKeyValue}, but for many events, with only a few lookups. The results are in the order of the events.
+ * Like {@link previousKeyValue}, but for many events, with only a few lookups. The results are in the order
+ * of the events.
  *
- * @param supersededRows For each event, the key's previous row of `latest`, if the caller still has it. Such versions need no lookup in `history`, and their values aren't copied.
+ * @param supersededRows For each event, the key's previous row of `latest`, if the caller still has it. Such
+ *   versions need no lookup in `history`, and their values aren't copied.
  */
 export function previousKeyValues(
   view: ReadView,

@@ -29,7 +29,9 @@ interface EventRowStart {
   readonly sub: number;
   /** True if the row has a single event, whose large value a row of `latest` or `history` refers to. */
   holdsValue: boolean;
-  /** Where the value that the row's first event superseded is stored, if the row's header is to record that. */
+  /**
+   * Where the value that the row's first event superseded is stored, if the row's header is to record that.
+   */
   readonly supersededValue: ValueLocation | undefined;
 }
 
@@ -42,7 +44,10 @@ export interface EventRecorderOptions {
 export interface ValueChange {
   /** True if the event has a large value, to which the key's new row refers in place of a copy. */
   readonly holdsValue: boolean;
-  /** Set if this change replaces a large value that was put earlier in the same main revision: the sub-revision of that earlier put. Nothing refers to its value any more. */
+  /**
+   * Set if this change replaces a large value that was put earlier in the same main revision: the
+   * sub-revision of that earlier put. Nothing refers to its value any more.
+   */
   readonly droppedSub: number | undefined;
   /**
    * Where the value of the superseded version is stored. Set only if the new event's row should record this

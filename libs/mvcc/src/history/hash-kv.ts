@@ -143,7 +143,8 @@ export class KeyValueHash implements IncrementalHash {
     const { key, value, superseding } = historyRow!;
     const modRevision = modRevisionOfHistoryKey(key);
     const wasVisibleAtCompaction = modRevision <= visibleAtRevision && superseding > this.#compactRevision;
-    if (wasVisibleAtCompaction) this.#hashVersion(decodeHistoryVersion(historyUserKey!, modRevision, value), 0);
+    if (wasVisibleAtCompaction)
+      this.#hashVersion(decodeHistoryVersion(historyUserKey!, modRevision, value), 0);
     this.#historyRow = this.#historyRows.next();
     return rowWork(historyRow!);
   }
@@ -211,6 +212,9 @@ export class KeyValueHash implements IncrementalHash {
   }
 }
 
-/** The length of a change's key in etcd's bucket: main revision (8 bytes), "_", sub revision (8 bytes). The key of a delete has one more byte, `TOMBSTONE_SUFFIX`. */
+/**
+ * The length of a change's key in etcd's bucket: main revision (8 bytes), "_", sub revision (8 bytes). The
+ * key of a delete has one more byte, `TOMBSTONE_SUFFIX`.
+ */
 const REVISION_KEY_BYTES = 17;
 const TOMBSTONE_SUFFIX = 0x74; // "t"

@@ -35,7 +35,10 @@ import type { RepeatedChangeTracker } from "./repeated-change-tracker";
 export interface EventStore {
   readonly view: ReadView;
   readonly compactRevision: Revision;
-  /** Knows from which revision on no revision changes a key twice. Only the events of those revisions can be reconstructed. */
+  /**
+   * Knows from which revision on no revision changes a key twice. Only the events of those revisions can be
+   * reconstructed.
+   */
   readonly repeatedChanges: RepeatedChangeTracker;
 }
 
@@ -64,14 +67,21 @@ const RANGE_COST_IN_ROWS = 32;
  * may decode a large event row for only a few events.
  */
 const REVISION_SCAN_COST_IN_ROWS = 200;
-/** How many too-old versions a scan of `history` steps over before it seeks to the next key. The number is high, because a seek is expensive: it discards the rows that the engine has read ahead, which may be just as many. The discarded rows don't count against the row limit. */
+/**
+ * How many too-old versions a scan of `history` steps over before it seeks to the next key. The number is
+ * high, because a seek is expensive: it discards the rows that the engine has read ahead, which may be just
+ * as many. The discarded rows don't count against the row limit.
+ */
 const OLDER_ROWS_BEFORE_SEEK = 512;
 /** A large row counts against the row limit as one extra row for each this many bytes. */
 const BYTES_PER_EXTRA_ROW = 1024;
 /** Values are read ahead up to these limits. One lookup of many rows costs less than one for each. */
 const READ_AHEAD = { events: 128, bytes: 64 * 1024 };
 
-/** An event that was read, and whether its key is in the requested ranges. Events of other keys are yielded too, so that the caller can count the work of reading them. */
+/**
+ * An event that was read, and whether its key is in the requested ranges. Events of other keys are yielded
+ * too, so that the caller can count the work of reading them.
+ */
 export interface ScannedEvent {
   readonly event: Event;
   readonly isInRanges: boolean;
@@ -120,7 +130,8 @@ export function* readRangeEvents(
   let pendingBytes = 0;
   for (const [main, changes] of Map.groupBy(reconstructed.changes, (change) => change.main)) {
     const fromSub = main === reconstructed.at.main ? reconstructed.at.sub : 0;
-    // Sub revisions are stored only in the rows that refer to a large value. Without sub revisions, the order of several changes within one revision is unknown.
+    // Sub revisions are stored only in the rows that refer to a large value. Without sub revisions, the order
+    // of several changes within one revision is unknown.
     const isOrderKnown =
       changes.every(({ sub }) => sub !== undefined) || (changes.length === 1 && fromSub === 0);
     for (const change of isOrderKnown ? changes.sort((a, b) => a.sub! - b.sub!) : []) {
@@ -153,7 +164,10 @@ interface ReconstructedChange {
   superseded: StoredVersion | undefined;
 }
 
-/** Reconstructs the changes of key ranges from the rows of the `latest` and `history` columns, starting at a given revision. */
+/**
+ * Reconstructs the changes of key ranges from the rows of the `latest` and `history` columns, starting at a
+ * given revision.
+ */
 class RangeChangeCollector {
   readonly #changes: ReconstructedChange[] = [];
   /**

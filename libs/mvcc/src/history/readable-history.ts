@@ -13,7 +13,9 @@ import { hasSeparateValue, decodeEndRow, isEndRowKey } from "../migrations/separ
 /**
  * Finds the data of a store that compaction has left readable, one row at a time.
  *
- * The versions that were readable at the compact revision are in `latest` and `history`. All later changes are in `event`. The other rows are garbage that compaction has yet to delete. One exception: an older event row may hold the large value of a readable version. See `retainedLargeValue`.
+ * The versions that were readable at the compact revision are in `latest` and `history`. All later changes
+ * are in `event`. The other rows are garbage that compaction has yet to delete. One exception: an older event
+ * row may hold the large value of a readable version. See `retainedLargeValue`.
  *
  * Keys and values are views into the rows.
  */
@@ -21,7 +23,8 @@ import { hasSeparateValue, decodeEndRow, isEndRowKey } from "../migrations/separ
 /**
  * Returns the version in a row of `latest` if it was readable at the compact revision.
  *
- * @param compactRevision -1 if the store was never compacted. No version is returned then, because the `event` column has all changes.
+ * @param compactRevision -1 if the store was never compacted. No version is returned then, because the
+ *   `event` column has all changes.
  * @returns `undefined` also for a large value of state format 2, whose version is stored in `history`.
  */
 export function retainedLatestVersion(

@@ -74,7 +74,11 @@ export class RepeatedChangeTracker {
   }
 }
 
-/** True if the event proves that it is the first change of its key in its revision. An event of an old format may lack that proof, and then gives false. Suppose that one revision creates a key, deletes it and creates it again. Then both puts give true, and only the delete gives false. */
+/**
+ * True if the event proves that it is the first change of its key in its revision. An event of an old format
+ * may lack that proof, and then gives false. Suppose that one revision creates a key, deletes it and creates
+ * it again. Then both puts give true, and only the delete gives false.
+ */
 function isFirstChange(event: Omit<Event, "kind" | "kv">, put: Event["kv"] | undefined): boolean {
   return event.supersededRevision === 0 ? put?.version === 1 : event.historyBytes !== 0;
 }

@@ -8,8 +8,8 @@
  *               value is the superseding revision (8 bytes)
  *
  * Such rows arrive in data directories, in backups and in the snapshots of other members. A conversion on
- * each of these paths would take as much code as reading them. So the rows stay in this format until their keys change and are
- * compacted. No new value is stored like this.
+ * each of these paths would take as much code as reading them. So the rows stay in this format until their
+ * keys change and are compacted. No new value is stored like this.
  */
 import { type Allocator, UNPOOLED_ALLOCATOR, readUint64, writeUint64 } from "@quorate/base";
 import type { Revision } from "../model/types";
@@ -55,7 +55,11 @@ export function endRowKey(rowKey: Uint8Array, allocator = UNPOOLED_ALLOCATOR): U
   return key;
 }
 
-/** True if this key of `history` belongs to an end row, which records the revision that superseded a version. A version's key ends with the bytes 00 01 and an 8-byte revision, so its tenth byte from the end is 00. An end row's key is one byte longer, so it has 01 there. */
+/**
+ * True if this key of `history` belongs to an end row, which records the revision that superseded a version.
+ * A version's key ends with the bytes 00 01 and an 8-byte revision, so its tenth byte from the end is 00. An
+ * end row's key is one byte longer, so it has 01 there.
+ */
 export function isEndRowKey(rowKey: Uint8Array): boolean {
   return rowKey[rowKey.length - UINT64_BYTES - 2] === 0x01;
 }

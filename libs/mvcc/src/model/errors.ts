@@ -1,6 +1,9 @@
 import type { Revision } from "./types";
 
-/** Why a read or a command failed. These errors are values and not exceptions, because a failed command is a regular result that all members compute alike. */
+/**
+ * Why a read or a command failed. These errors are values and not exceptions, because a failed command is a
+ * regular result that all members compute alike.
+ */
 export type MvccError =
   | { readonly code: "compacted"; readonly requested: Revision; readonly compacted: Revision }
   | { readonly code: "future-revision"; readonly requested: Revision; readonly current: Revision }

@@ -1,6 +1,10 @@
 import type { KeyValue, LeaseId, Revision } from "./types";
 
-/** A key-value whose key and value lie in a larger buffer, `memory`. Creating a typed-array view of the key or the value costs more than all other work per key in a range response. So the views `key` and `value` are created only when they are read, and an encoder copies straight from `memory`. */
+/**
+ * A key-value whose key and value lie in a larger buffer, `memory`. Creating a typed-array view of the key or
+ * the value costs more than all other work per key in a range response. So the views `key` and `value` are
+ * created only when they are read, and an encoder copies straight from `memory`.
+ */
 export class PackedKeyValue implements KeyValue {
   constructor(
     readonly memory: Buffer,

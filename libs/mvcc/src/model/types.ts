@@ -58,7 +58,10 @@ export interface KeyRange {
   readonly rangeEnd: Uint8Array | undefined;
 }
 
-/** A range request's sort order. "unknown" stands for an enum number that the API doesn't define, which validation refuses. */
+/**
+ * A range request's sort order. "unknown" stands for an enum number that the API doesn't define, which
+ * validation refuses.
+ */
 export type SortOrder = "none" | "ascend" | "descend" | "unknown";
 export type SortTarget = "key" | "version" | "create" | "mod" | "value" | "unknown";
 
@@ -72,7 +75,9 @@ export interface RangeRequest extends KeyRange {
   readonly serializable: boolean;
   readonly keysOnly: boolean;
   readonly countOnly: boolean;
-  /** This and the next three fields filter the keys by revision. The bounds are inclusive, and 0 means unset. */
+  /**
+   * This and the next three fields filter the keys by revision. The bounds are inclusive, and 0 means unset.
+   */
   readonly minModRevision: Revision;
   readonly maxModRevision: Revision;
   readonly minCreateRevision: Revision;
@@ -92,7 +97,11 @@ export interface DeleteRangeRequest extends KeyRange {
   readonly prevKv: boolean;
 }
 
-/** The field that a transaction's compare checks, and the operand to compare it with. In protobuf, the operand is a `oneof`. If a request sets the operand for another field than the one that it checks, the operand here is 0 or empty. */
+/**
+ * The field that a transaction's compare checks, and the operand to compare it with. In protobuf, the operand
+ * is a `oneof`. If a request sets the operand for another field than the one that it checks, the operand here
+ * is 0 or empty.
+ */
 export type CompareTarget =
   | { readonly kind: "version" | "create" | "mod"; readonly operand: number }
   | { readonly kind: "lease"; readonly operand: LeaseId }
@@ -133,7 +142,10 @@ export interface StoredVersion extends Omit<KeyValue, "value"> {
 export interface UnreadRange {
   /** The range request to read. Its `revision` is always set (above 0). */
   readonly request: RangeRequest;
-  /** The keys that earlier operations of the same transaction have put or deleted. These keys are read at `request.revision + 1`, the revision that the transaction created. */
+  /**
+   * The keys that earlier operations of the same transaction have put or deleted. These keys are read at
+   * `request.revision + 1`, the revision that the transaction created.
+   */
   readonly changed: readonly KeyRange[];
   /**
    * The versions that the changed keys have at this point of the transaction. Set only if the transaction
@@ -150,7 +162,10 @@ interface ResponseWithUnreadRange {
   readonly unread?: UnreadRange;
 }
 
-/** The response to a range request. In this and the other responses, `revision` is the revision of etcd's response header. */
+/**
+ * The response to a range request. In this and the other responses, `revision` is the revision of etcd's
+ * response header.
+ */
 export interface RangeResponse extends ResponseWithUnreadRange {
   readonly revision: Revision;
   readonly kvs: readonly KeyValue[];

@@ -24,9 +24,11 @@ export type RequestError = {
 };
 
 /**
- * The longest key that can be put. RocksDB keeps the first and the last key of each table file in memory, and whole keys in its indexes. So longer keys would take a member above its memory limit.
+ * The longest key that can be put. RocksDB keeps the first and the last key of each table file in memory, and
+ * whole keys in its indexes. So longer keys would take a member above its memory limit.
  *
- * Only gateways check this limit. A Raft log may have longer keys from earlier builds, and all members must apply those alike. Reads, compares and deletions accept keys of any length, so that such keys stay usable.
+ * Only gateways check this limit. A Raft log may have longer keys from earlier builds, and all members must
+ * apply those alike. Reads, compares and deletions accept keys of any length, so that such keys stay usable.
  */
 export const KEY_BYTES_MAX = 8192;
 
@@ -103,9 +105,12 @@ interface ChangedKeys {
 }
 
 /**
- * Collects the keys that a list of operations can put and delete. Returns `undefined` if a key could be put twice, or both put and deleted.
+ * Collects the keys that a list of operations can put and delete. Returns `undefined` if a key could be put
+ * twice, or both put and deleted.
  *
- * The checks run in the same order as in etcd, and so miss the same conflict: a nested transaction may delete a key that an earlier nested transaction puts. Its deletes are checked only against later nested transactions and against the list's own puts.
+ * The checks run in the same order as in etcd, and so miss the same conflict: a nested transaction may delete
+ * a key that an earlier nested transaction puts. Its deletes are checked only against later nested
+ * transactions and against the list's own puts.
  */
 function collectChanges(ops: readonly RequestOp[]): ChangedKeys | undefined {
   const puts = new Set<string>();
@@ -127,7 +132,8 @@ function addNestedTxn(puts: Set<string>, deletes: KeyIntervals, txn: TxnRequest)
   const failureChanges = successChanges === undefined ? undefined : collectChanges(txn.failure);
   if (successChanges === undefined || failureChanges === undefined) return false;
   for (const key of successChanges.puts) if (!addPut(puts, deletes, key)) return false;
-  for (const key of failureChanges.puts) if (!successChanges.puts.has(key) && !addPut(puts, deletes, key)) return false;
+  for (const key of failureChanges.puts)
+    if (!successChanges.puts.has(key) && !addPut(puts, deletes, key)) return false;
   deletes.addAll(successChanges.deletes);
   deletes.addAll(failureChanges.deletes);
   return true;

@@ -1,13 +1,18 @@
 import type { KeyValue, Revision, StoredVersion } from "./types";
 import type { UnreadValue } from "./unread-value";
 
-/** The columns of MVCC: `latest` has the current version of each key, `history` the superseded versions, and `event` all changes by revision. */
+/**
+ * The columns of MVCC: `latest` has the current version of each key, `history` the superseded versions, and
+ * `event` all changes by revision.
+ */
 export type MvccColumn = "latest" | "history" | "event";
 
 /**
- * The read interface to the store. Each column is an ordered map from bytes to bytes. A view may be a snapshot or the live store.
+ * The read interface to the store. Each column is an ordered map from bytes to bytes. A view may be a
+ * snapshot or the live store.
  *
- * Returned bytes may point into the engine's memory, and are then valid only until the next call. Some methods promise that their bytes stay valid. That promise doesn't hold within `CachedView.readZeroCopy`.
+ * Returned bytes may point into the engine's memory, and are then valid only until the next call. Some
+ * methods promise that their bytes stay valid. That promise doesn't hold within `CachedView.readZeroCopy`.
  */
 export interface ReadView<Column extends string = MvccColumn> {
   /**
@@ -51,7 +56,9 @@ export type ReferringVersion = StoredVersion & { readonly value: UnreadValue };
 export interface CachedValues {
   /** Returns the cached value, whose bytes stay valid, or `undefined` on a cache miss. */
   find(version: ReferringVersion): Uint8Array | undefined;
-  /** Offers the cache values that were read from the engine, one for each version. The cache may keep them. */
+  /**
+   * Offers the cache values that were read from the engine, one for each version. The cache may keep them.
+   */
   admit(versions: readonly ReferringVersion[], values: readonly Uint8Array[]): void;
 }
 
@@ -97,7 +104,9 @@ export interface CountOptions {
   readonly revision?: Revision | undefined;
   /** The count stops after it has read about this many keys. */
   readonly readMax: number;
-  /** If set, the count also locates the end of the range that has this many keys, and returns it as `tail`. */
+  /**
+   * If set, the count also locates the end of the range that has this many keys, and returns it as `tail`.
+   */
   readonly lastKeys?: number;
 }
 

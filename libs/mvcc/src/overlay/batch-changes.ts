@@ -51,7 +51,10 @@ export class BatchChanges {
    */
   constructor(readonly cost: BatchCost) {}
 
-  /** The rows of `latest` that have changed. Keys that were deleted in bulk, by `deleteDirectly`, are not included. */
+  /**
+   * The rows of `latest` that have changed. Keys that were deleted in bulk, by `deleteDirectly`, are not
+   * included.
+   */
   get latestRows(): readonly ChangedLatestRow[] {
     return this.#latestChanges.all;
   }
@@ -125,7 +128,8 @@ export class BatchChanges {
     entry.droppedSub = undefined;
     entry.supersededValue = undefined;
     if (entry.changedAtRevision === main) {
-      // The key has already changed in revision `main`. The version that is replaced now was never visible, so it gets no `history` row.
+      // The key has already changed in revision `main`. The version that is replaced now was never visible,
+      // so it gets no `history` row.
       if (row !== undefined && hasValueReference(row)) entry.droppedSub = readValueReference(row).sub;
       return;
     }

@@ -30,8 +30,8 @@ export interface Deletion {
   /** Is called for each key that has an in-memory `LatestEntry`. The callback must delete the key. */
   readonly onEntry: (entry: LatestEntry) => void;
   /**
-   * Is called for each stored row that was deleted in bulk. The deletion is already in the engine's write batch. Key and row
-   * are valid until the next call.
+   * Is called for each stored row that was deleted in bulk. The deletion is already in the engine's write
+   * batch. Key and row are valid until the next call.
    */
   readonly onBulkDeleted: (key: Uint8Array, row: Uint8Array) => void;
 }
@@ -54,7 +54,9 @@ export interface BatchDeletionsDependencies {
   /** The in-memory entries of the keys that the apply batch has read or changed. */
   readonly entries: BatchEntries;
   readonly changes: BatchChanges;
-  /** Enables bulk deletions. If it is `undefined`, an in-memory `LatestEntry` is created for each deleted key. */
+  /**
+   * Enables bulk deletions. If it is `undefined`, an in-memory `LatestEntry` is created for each deleted key.
+   */
   readonly bulkDelete: BulkDeleteOptions | undefined;
 }
 
@@ -111,14 +113,16 @@ export class BatchDeletions {
     while (nextKey !== undefined && !mustPause()) {
       const hasChangesInRange = entries.removed.overlaps(nextKey, to) || changes.hasChangeIn(nextKey, to);
       const scan = { from: nextKey, to, sharedBytes: 0, keysOnly: false, rowsMax: LOOKUPS_MAX };
-      const { names: keyStrings, values, isLast: isEndOfRange } = readNamed<MvccColumn>(
-        hasChangesInRange ? overlay : base,
-        "latest",
-        scan,
-      );
+      const {
+        names: keyStrings,
+        values,
+        isLast: isEndOfRange,
+      } = readNamed<MvccColumn>(hasChangesInRange ? overlay : base, "latest", scan);
       if (!hasChangesInRange) changes.cost.rows += keyStrings.length;
       if (!this.#tryDeleteWithEntries(keyStrings, deletion)) this.#deleteInBulk(keyStrings, values, deletion);
-      nextKey = isEndOfRange ? undefined : successorOf(keyFromBinaryString(keyStrings.at(-1)!, SCRATCH_USER_KEY));
+      nextKey = isEndOfRange
+        ? undefined
+        : successorOf(keyFromBinaryString(keyStrings.at(-1)!, SCRATCH_USER_KEY));
     }
     entries.removed.finish(deletion.main);
     return nextKey;

@@ -102,7 +102,11 @@ export class BatchEntries {
     return entry;
   }
 
-  /** Copies the entry of a key from an earlier write step. (A log entry with many changes is written in several steps.) The key may change again within the same revision. The copy ensures that the second change then supersedes the same version as the first. */
+  /**
+   * Copies the entry of a key from an earlier write step. (A log entry with many changes is written in
+   * several steps.) The key may change again within the same revision. The copy ensures that the second
+   * change then supersedes the same version as the first.
+   */
   carryOver({ key, row, changedAtRevision, supersededRevision }: LatestEntry): void {
     const entry = new LatestEntry(key, row);
     entry.changedAtRevision = changedAtRevision;
@@ -147,7 +151,10 @@ export class BatchEntries {
     }
   }
 
-  /** Returns the in-memory entry for a row that a scan has returned. A new entry is built from that row, which saves a second lookup. */
+  /**
+   * Returns the in-memory entry for a row that a scan has returned. A new entry is built from that row, which
+   * saves a second lookup.
+   */
   getOrCreateFromRow({ key, value }: Row): LatestEntry {
     const keyString = binaryString(key);
     const existing = this.#entries.get(keyString);

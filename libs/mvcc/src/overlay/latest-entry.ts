@@ -30,7 +30,10 @@ export class LatestEntry implements ChangedLatestRow {
    * sub-revision of that put. Nothing refers to its value any more. See `ValueChange`.
    */
   droppedSub: number | undefined;
-  /** Where the value that the key's last change replaced is stored, if the change's event row is to record that. */
+  /**
+   * Where the value that the key's last change replaced is stored, if the change's event row is to record
+   * that.
+   */
   supersededValue: ValueLocation | undefined;
   /** The key's `latest` row from before the revision that last changed it. */
   supersededRow: Uint8Array | undefined;

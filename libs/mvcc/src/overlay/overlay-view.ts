@@ -42,7 +42,10 @@ export class OverlayView implements ReadView {
     this.deletions = new BatchDeletions({ base, overlay: this, entries, changes, bulkDelete });
   }
 
-  /** The underlying view's cache of large values. The cache has no values that this apply batch has put. A lookup of such a value is a cache miss, and the caller then reads it through this view. */
+  /**
+   * The underlying view's cache of large values. The cache has no values that this apply batch has put. A
+   * lookup of such a value is a cache miss, and the caller then reads it through this view.
+   */
   get values(): ReadView["values"] {
     const { values } = this.base;
     return (
@@ -100,7 +103,13 @@ export class OverlayView implements ReadView {
     if (column !== "latest") this.entries.materializeBulkDeletions(EMPTY_BYTES, undefined);
     const changes = this.changes.changedRows(column);
     const bulkDeletedKeys = this.entries.removed.overlaps(from, to) ? this.entries.removed : undefined;
-    const mergeOptions = { from, to, reverse: options.reverse === true, removed: bulkDeletedKeys, cost: this.cost };
+    const mergeOptions = {
+      from,
+      to,
+      reverse: options.reverse === true,
+      removed: bulkDeletedKeys,
+      cost: this.cost,
+    };
     return new MergedRows(this.base.scan(column, from, to, options), changes, mergeOptions);
   }
 

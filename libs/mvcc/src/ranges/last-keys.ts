@@ -5,13 +5,17 @@ import { decodeLatestVersion } from "../rows/stored-version";
 import type { RangeRequest, RangeResponse, Revision, StoredVersion } from "../model/types";
 import type { ReadView, Row, RangeTail } from "../model/view";
 
-/** The last keys of a range are read with a forward scan if there are at most this many, and with a reverse scan otherwise. */
+/**
+ * The last keys of a range are read with a forward scan if there are at most this many, and with a reverse
+ * scan otherwise.
+ */
 const FORWARD_SCAN_KEYS_MAX = 128;
 
 /**
  * Serves a request for the last keys of a range without reading the whole range.
  *
- * @returns `undefined` if the request isn't for the last current keys of a range, or if it exceeds the budget.
+ * @returns `undefined` if the request isn't for the last current keys of a range, or if it exceeds the
+ *   budget.
  */
 export function lastKeys(
   view: ReadView,

@@ -7,11 +7,13 @@ import { CurrentVersions, currentVersion, PastVersions, versionAt, type Versions
 import type { ReadView, KeyCount } from "../model/view";
 
 /**
- * Opens an iterator over the versions that the keys of a range had at `revision`. It is meant for a caller that reads all of them.
+ * Opens an iterator over the versions that the keys of a range had at `revision`. It is meant for a caller
+ * that reads all of them.
  *
  * @param currentRevision The newest revision in the view.
  * @param readsValues If false, large values are not read.
- * @param budget If it is given, the iterator may stop early, once the budget is used up. See `Versions.isTruncated`.
+ * @param budget If it is given, the iterator may stop early, once the budget is used up. See
+ *   `Versions.isTruncated`.
  */
 export function openVersions(
   view: ReadView,
@@ -60,7 +62,9 @@ class SingleKeyVersions implements Versions {
     this.#version = version;
   }
 
-  /** The key at which another reader would continue: the first possible key after the single key of the range. */
+  /**
+   * The key at which another reader would continue: the first possible key after the single key of the range.
+   */
   get nextKey(): Uint8Array {
     return successorOf(this.key);
   }

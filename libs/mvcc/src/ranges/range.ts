@@ -55,12 +55,15 @@ export interface RangeSlice {
 }
 
 /**
- * Reads as much of a range as `budget` allows: at least one row, or nothing if the budget is already used up. All slices that are read at one revision add up to the whole range, and their counts add up to the range's count.
+ * Reads as much of a range as `budget` allows: at least one row, or nothing if the budget is already used up.
+ * All slices that are read at one revision add up to the whole range, and their counts add up to the range's
+ * count.
  *
  * Only a range in key order can be read in slices.
  *
  * @param currentRevision The newest revision in the view, which is also the revision of the response.
- * @returns `undefined` if the range is not in key order and exceeds the budget. Use a {@link SortedRange} then.
+ * @returns `undefined` if the range is not in key order and exceeds the budget. Use a {@link SortedRange}
+ *   then.
  */
 export function rangeSlice(
   view: ReadView,
@@ -78,7 +81,9 @@ export function rangeSlice(
     return isIncompleteAndNeedsSorting ? undefined : slice;
   }
   const sortedResult = readSortedRange(view, request, currentRevision, budget);
-  return sortedResult === undefined || "error" in sortedResult ? sortedResult : { ...sortedResult, next: undefined };
+  return sortedResult === undefined || "error" in sortedResult
+    ? sortedResult
+    : { ...sortedResult, next: undefined };
 }
 
 /** True if the request is for one key or only for a count, so that the order doesn't matter. */
@@ -167,7 +172,10 @@ interface CollectedVersions {
   readonly matches: StoredVersion[];
   /** The number of all versions that were read. */
   readonly read: number;
-  /** Where the next page or slice of the range begins (`next`), and how many keys were read before that key (`count`). */
+  /**
+   * Where the next page or slice of the range begins (`next`), and how many keys were read before that key
+   * (`count`).
+   */
   readonly page: { readonly count: number; readonly next: Uint8Array } | undefined;
   /** The key at which the rest of the range begins, if the read budget was used up. */
   readonly next: Uint8Array | undefined;

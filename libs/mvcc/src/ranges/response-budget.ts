@@ -11,7 +11,10 @@ import type { ReadView } from "../model/view";
  * deferred just because earlier responses were large.
  */
 const COMMAND_FRACTION_MIN = 1 / 256;
-/** The limit on the total size of all responses that their clients haven't fetched yet, as a multiple of the budget's `bytesMax`. */
+/**
+ * The limit on the total size of all responses that their clients haven't fetched yet, as a multiple of the
+ * budget's `bytesMax`.
+ */
 const UNSENT_BUDGET_FACTOR = 4;
 /**
  * Key-values that are scanned but not returned are charged to the budget with this fraction of their size.
@@ -44,13 +47,17 @@ export class ResponseBudget {
     this.#remainingBytes = Math.max(0, Math.min(bytesMax, UNSENT_BUDGET_FACTOR * bytesMax - unsentBytes));
   }
 
-  /** Starts the next command. If the budget is used up, this refills a small part of it, so that a small response still fits. */
+  /**
+   * Starts the next command. If the budget is used up, this refills a small part of it, so that a small
+   * response still fits.
+   */
   beginCommand(): void {
     this.#remainingBytes = Math.max(this.#remainingBytes, COMMAND_FRACTION_MIN * this.bytesMax);
   }
 
   /**
-   * Charges the budget with the bytes that a range request would read. The bytes are measured without reading large values.
+   * Charges the budget with the bytes that a range request would read. The bytes are measured without reading
+   * large values.
    *
    * @returns False if the budget is exceeded.
    */
@@ -70,7 +77,10 @@ export class ResponseBudget {
       bytes: Infinity,
       rows: LAST_KEYS_READ_ROWS_MAX,
     });
-    return lastKeysResult?.versions.reduce((bytes, version) => bytes + sizeInResponse(version, request.keysOnly), 0);
+    return lastKeysResult?.versions.reduce(
+      (bytes, version) => bytes + sizeInResponse(version, request.keysOnly),
+      0,
+    );
   }
 
   /** Measures a range by scanning it, and stops once the budget is exceeded. */

@@ -139,7 +139,10 @@ class TopVersions {
   readonly #candidates: StoredVersion[] = [];
   /** The bytes that the candidates will take with their values. */
   #candidateBytes = 0;
-  /** The last version that is still within the request's limit. It is set once there are enough candidates to reach the limit. Versions that sort after it are dropped. */
+  /**
+   * The last version that is still within the request's limit. It is set once there are enough candidates to
+   * reach the limit. Versions that sort after it are dropped.
+   */
   #cutoff: StoredVersion | undefined;
 
   constructor(private readonly request: RangeRequest) {
@@ -161,7 +164,8 @@ class TopVersions {
     if (!matchesFilters(request, version)) return;
     this.#matchCount += 1;
     if (limit > 0 && this.#limitsBeforeSorting && this.#matchCount > limit + 1) return;
-    // A version that sorts equal to `#cutoff` is dropped too. Ties are ordered by key, and this version's key is the later one.
+    // A version that sorts equal to `#cutoff` is dropped too. Ties are ordered by key, and this version's key
+    // is the later one.
     if (this.#cutoff !== undefined && this.#compare(version, this.#cutoff) >= 0) return;
     const candidate = needsNoValues(request) ? withoutValue(version) : version;
     this.#candidates.push(detachedCopy(candidate));

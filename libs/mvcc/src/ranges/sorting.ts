@@ -37,7 +37,10 @@ function ascendingBy(request: RangeRequest): Comparator {
 /**
  * True if the request's limit is applied in key order, before sorting.
  *
- * This follows etcd. If a request has a sort order or filters, etcd fetches all keys first, and applies the limit last. If it has a sort target but no sort order, etcd applies the limit in key order and then sorts the result. That is odd, but clients can observe it. For a request that has filters but needs no sorting, both ways give the same result.
+ * This follows etcd. If a request has a sort order or filters, etcd fetches all keys first, and applies the
+ * limit last. If it has a sort target but no sort order, etcd applies the limit in key order and then sorts
+ * the result. That is odd, but clients can observe it. For a request that has filters but needs no sorting,
+ * both ways give the same result.
  */
 export function limitsBeforeSorting(request: RangeRequest): boolean {
   return sortComparator(request) === undefined || (request.sortOrder === "none" && !isFiltered(request));

@@ -255,7 +255,8 @@ export class UnreadRangeReader {
 }
 
 /**
- * Yields the first `limit` versions of `chunks`, each chunk passed through `convert`. A limit of 0 or less means all versions.
+ * Yields the first `limit` versions of `chunks`, each chunk passed through `convert`. A limit of 0 or less
+ * means all versions.
  *
  * @returns True if there are more versions than the limit.
  */

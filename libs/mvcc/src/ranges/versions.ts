@@ -28,7 +28,10 @@ export interface Versions {
   countRemaining(readMax?: number): KeyCount;
   /** The key from which another reader can continue. */
   readonly nextKey: Uint8Array;
-  /** True if `next` has stopped before the end of the range. That happens if it uses up the read budget while it skips keys that have no visible version. */
+  /**
+   * True if `next` has stopped before the end of the range. That happens if it uses up the read budget while
+   * it skips keys that have no visible version.
+   */
   readonly isTruncated?: boolean;
   close(): void;
 }
@@ -113,7 +116,10 @@ export class CurrentVersions implements Versions {
   /**
    * Counts the remaining keys with the key counts that the view caches for ranges.
    *
-   * A count from a new start key must read the keys near that key. That is costly for a prefix that is used as a queue: clients request its first keys again and again, and those keys keep changing. The start of the range stays the same, however. So if only a few rows were read, this method counts from the start of the range, and subtracts those rows.
+   * A count from a new start key must read the keys near that key. That is costly for a prefix that is used
+   * as a queue: clients request its first keys again and again, and those keys keep changing. The start of
+   * the range stays the same, however. So if only a few rows were read, this method counts from the start of
+   * the range, and subtracts those rows.
    */
   #countWithCachedCounts(options: CountOptions): KeyCount | undefined {
     if (this.#rowsRead > 0 && this.#rowsRead <= RECOUNTED_ROWS_MAX) {
@@ -151,9 +157,12 @@ export class CurrentVersions implements Versions {
 }
 
 /**
- * An iterator over the versions that were visible at a past revision, merged from the columns `latest` and `history`.
+ * An iterator over the versions that were visible at a past revision, merged from the columns `latest` and
+ * `history`.
  *
- * At any uncompacted revision a key has at most one visible version, in exactly one of the two columns. The scan of `latest` is opened first. If a version is superseded between the two opens, the later scan of `history` has it. So the applier needn't be locked.
+ * At any uncompacted revision a key has at most one visible version, in exactly one of the two columns. The
+ * scan of `latest` is opened first. If a version is superseded between the two opens, the later scan of
+ * `history` has it. So the applier needn't be locked.
  */
 export class PastVersions implements Versions {
   readonly #view: ReadView;

@@ -1,6 +1,9 @@
 import { invariant } from "@quorate/base";
 
-/** Reads what `ByteWriter` wrote. Bytes that can't be decoded mean a bug or a corrupt disk, so the reader throws an invariant error for them. */
+/**
+ * Reads what `ByteWriter` wrote. Bytes that can't be decoded mean a bug or a corrupt disk, so the reader
+ * throws an invariant error for them.
+ */
 export class ByteReader {
   readonly #bytes: Uint8Array;
   #offset: number;

@@ -42,7 +42,10 @@ const READABLE_FORMATS: readonly (number | undefined)[] = [
   LARGE_VALUE_FORMAT,
   LINKED_LARGE_VALUE_FORMAT,
 ];
-/** The header size of an event row that also has the location of the superseded value: the format byte and two 4-byte numbers. */
+/**
+ * The header size of an event row that also has the location of the superseded value: the format byte and two
+ * 4-byte numbers.
+ */
 const LINKED_HEADER_BYTES = 9;
 export const EVENT_ROW_HEADER_BYTES_MAX = LINKED_HEADER_BYTES;
 

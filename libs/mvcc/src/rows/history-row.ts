@@ -50,7 +50,11 @@ export function historyPrefix(key: Uint8Array): Uint8Array {
  * Returns the `history` row key of the version with this mod revision. A seek to the result finds the newest
  * version at or before that revision.
  */
-export function historyKey(key: Uint8Array, modRevision: Revision, allocator = UNPOOLED_ALLOCATOR): Uint8Array {
+export function historyKey(
+  key: Uint8Array,
+  modRevision: Revision,
+  allocator = UNPOOLED_ALLOCATOR,
+): Uint8Array {
   const rowKey = allocateEscapedKey(key, REVISION_BYTES, allocator);
   writeUint64(rowKey, rowKey.length - REVISION_BYTES, Number.MAX_SAFE_INTEGER - modRevision);
   return rowKey;
@@ -106,7 +110,8 @@ export function toHistoryRow(
     length: latestRow.length,
   });
   const row = allocator.allocate(latestRow.length);
-  // One copy of the whole row is faster than one for each field. Only the version and the lease have other offsets in a `history` row, so they are copied again.
+  // One copy of the whole row is faster than one for each field. Only the version and the lease have other
+  // offsets in a `history` row, so they are copied again.
   row.set(latestRow);
   for (let offset = 0; offset < SUPERSEDING_REVISION_OFFSET - VERSION_OFFSET; offset += 1)
     row[VERSION_OFFSET + offset] = latestRow[LATEST_VERSION_OFFSET + offset]!;

@@ -35,10 +35,15 @@ export function readNamed<Column extends string>(
 }
 
 /** Converts a binary string to the bytes of a key, with `prefix` in front. */
-export function keyFromBinaryString(keyString: string, allocator: Allocator, prefix = EMPTY_BYTES): Uint8Array {
+export function keyFromBinaryString(
+  keyString: string,
+  allocator: Allocator,
+  prefix = EMPTY_BYTES,
+): Uint8Array {
   const prefixLength = prefix.length;
   const key = allocator.allocate(prefixLength + keyString.length);
   if (prefixLength > 0) key.set(prefix);
-  for (let index = 0; index < keyString.length; index += 1) key[prefixLength + index] = keyString.charCodeAt(index);
+  for (let index = 0; index < keyString.length; index += 1)
+    key[prefixLength + index] = keyString.charCodeAt(index);
   return key;
 }

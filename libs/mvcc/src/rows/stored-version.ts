@@ -109,7 +109,10 @@ export function withValue(view: ReadView, version: StoredVersion): KeyValue {
   return hasLoadedValue(version) ? version : withValues(view, [version])[0]!;
 }
 
-/** Like {@link withValue}, but for many versions, with only a few lookups. All their values are in memory at once. */
+/**
+ * Like {@link withValue}, but for many versions, with only a few lookups. All their values are in memory at
+ * once.
+ */
 export function withValues(view: ReadView, versions: readonly StoredVersion[]): KeyValue[] {
   const keyValues = versions.slice();
   let uncachedIndexes: number[] = [];

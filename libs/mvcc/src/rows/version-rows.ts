@@ -33,7 +33,8 @@ export class VersionRows implements Disposable {
       const row = this.#lookaheadRow ?? this.#rows.next();
       this.#lookaheadRow = undefined;
       if (row === undefined) return undefined;
-      if (isEndRowKey(row.key)) continue; // an "end row" of state format 2, whose version lies before the position at which the scan started
+      // An "end row" of state format 2, whose version lies before the position at which the scan started.
+      if (isEndRowKey(row.key)) continue;
       const supersedingRevision = readSupersedingRevision(row.value);
       if (supersedingRevision !== 0)
         return { key: row.key, value: row.value, superseding: supersedingRevision };
@@ -52,7 +53,10 @@ export class VersionRows implements Disposable {
     this.#rows[Symbol.dispose]();
   }
 
-  /** If the next row is an "end row" (state format 2), consumes it and returns the superseding revision that it stores. Otherwise the version is still current. */
+  /**
+   * If the next row is an "end row" (state format 2), consumes it and returns the superseding revision that
+   * it stores. Otherwise the version is still current.
+   */
   #consumeEndRow(): Revision {
     const endRow = this.#lookaheadRow;
     if (endRow === undefined || !isEndRowKey(endRow.key)) return NOT_SUPERSEDED;

@@ -1,6 +1,10 @@
 import { maxOf } from "@quorate/base";
 
-/** The maximum number of prefixes that summarize the changed keys. With `PREFIX_BYTES_MAX`, all prefixes take at most 64 KiB. If there are too many prefixes, they are shortened. There are only 256 different one-byte prefixes, so none ever becomes empty. */
+/**
+ * The maximum number of prefixes that summarize the changed keys. With `PREFIX_BYTES_MAX`, all prefixes take
+ * at most 64 KiB. If there are too many prefixes, they are shortened. There are only 256 different one-byte
+ * prefixes, so none ever becomes empty.
+ */
 const PREFIXES_MAX = 256;
 const PREFIX_BYTES_MAX = 256;
 

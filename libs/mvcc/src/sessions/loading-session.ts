@@ -14,7 +14,9 @@ import type { ReadView, WriteBatch } from "../model/view";
 export type LoadedChange = Pick<Event, "kind" | "main" | "sub" | "kv">;
 
 /**
- * Loads the history of an etcd store. The history may be spread over several sessions. Unlike `ReplaySession`, this class accepts a compacted history, in which revisions are missing and a key may begin with a version above 1.
+ * Loads the history of an etcd store. The history may be spread over several sessions. Unlike
+ * `ReplaySession`, this class accepts a compacted history, in which revisions are missing and a key may begin
+ * with a version above 1.
  *
  * The write batch is complete only after `flush`. Call `flush` only between two main revisions.
  */
@@ -71,7 +73,9 @@ export class LoadingSession {
 }
 
 /**
- * Removes the current version of a key without recording an event. This is needed when etcd has deleted a key, and has compacted the tombstone away before it was loaded here. The version is not visible at any revision from that compaction on.
+ * Removes the current version of a key without recording an event. This is needed when etcd has deleted a
+ * key, and has compacted the tombstone away before it was loaded here. The version is not visible at any
+ * revision from that compaction on.
  *
  * @param compaction The progress of this store's compaction.
  * @returns The version, and the freed bytes; `undefined` if the key doesn't exist.

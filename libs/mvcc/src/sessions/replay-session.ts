@@ -12,7 +12,9 @@ export class ReplayMismatchError extends Error {
 }
 
 /**
- * Replays the events of another store, so that the columns `latest`, `history` and `event` get the same contents here. An event holds everything except the version that it supersedes. That version must be in this store, and each event is checked against it.
+ * Replays the events of another store, so that the columns `latest`, `history` and `event` get the same
+ * contents here. An event holds everything except the version that it supersedes. That version must be in
+ * this store, and each event is checked against it.
  *
  * Nothing is written before `flush`. Call `flush` only between two main revisions.
  */

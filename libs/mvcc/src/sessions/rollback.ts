@@ -82,7 +82,8 @@ function undoEvents(
       continue;
     }
     const historyRow = view.get("history", supersededRowKey);
-    if (historyRow === undefined) throw new ReplayMismatchError(`the version before change ${main} is missing`);
+    if (historyRow === undefined)
+      throw new ReplayMismatchError(`the version before change ${main} is missing`);
     const isValueOnlyInHistory = readSupersedingRevision(historyRow) === 0;
     batch.put("latest", kv.key, toLatestRow(supersededRevision, historyRow, isValueOnlyInHistory));
     batch.del("history", isValueOnlyInHistory ? endRowKey(supersededRowKey) : supersededRowKey);

@@ -75,7 +75,10 @@ export interface WriteSessionDependencies {
   readonly recorder: EventRecorder;
   /** Is told whenever the lease of a key changes. */
   readonly attachments?: LeaseAttachments;
-  /** Enables bulk deletions, which write their rows straight into the write batch that is later passed to `flush`. That is faster and needs less memory. By default nothing is written before `flush`. */
+  /**
+   * Enables bulk deletions, which write their rows straight into the write batch that is later passed to
+   * `flush`. That is faster and needs less memory. By default nothing is written before `flush`.
+   */
   readonly bulkDelete?: BulkDeleteOptions;
   /** Enables writing in steps. By default all changes stay in memory until `flush`. */
   readonly steps?: WriteSteps | undefined;
@@ -94,7 +97,10 @@ export interface WriteSteps {
   write(): void;
 }
 
-/** A value that a put with `ignore_value` has stored again in the key's new version. `bytes` is the value's length. */
+/**
+ * A value that a put with `ignore_value` has stored again in the key's new version. `bytes` is the value's
+ * length.
+ */
 export interface RewrittenValue {
   readonly key: Uint8Array;
   readonly bytes: number;
@@ -114,8 +120,8 @@ export interface ChangeCounts {
  * `endCommand`. A command that changes something takes the next main revision, and numbers its changes with
  * sub revisions from 0.
  *
- * The session keeps references to the keys and large values of requests, and copies small values. Nothing is written before `flush`,
- * except by large deletions and by {@link WriteSteps}.
+ * The session keeps references to the keys and large values of requests, and copies small values. Nothing is
+ * written before `flush`, except by large deletions and by {@link WriteSteps}.
  */
 export class WriteSession implements TxnStore, StoreRevisions {
   #overlay: OverlayView;
@@ -183,7 +189,11 @@ export class WriteSession implements TxnStore, StoreRevisions {
 
   /** True in the middle of a transaction that changes some key twice. */
   get changesKeyTwice(): boolean {
-    return this.#runningTxn !== undefined && this.#nextSubRevision > 0 && this.#runningTxn.keysChangedTwice.length > 0;
+    return (
+      this.#runningTxn !== undefined &&
+      this.#nextSubRevision > 0 &&
+      this.#runningTxn.keysChangedTwice.length > 0
+    );
   }
 
   /**
@@ -199,7 +209,10 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return this.#unwrittenChangeBytes + this.#recorder.length;
   }
 
-  /** All events of the batch, ordered by main and sub revision. After a bulk deletion, the events are available only after `flush`, and each access decodes them again. */
+  /**
+   * All events of the batch, ordered by main and sub revision. After a bulk deletion, the events are
+   * available only after `flush`, and each access decodes them again.
+   */
   get events(): readonly Event[] {
     invariant(!this.hasSteps, "the events of a batch in steps are read from the store");
     if (this.#bulkDeleteCount === 0) return this.#events;
@@ -238,7 +251,10 @@ export class WriteSession implements TxnStore, StoreRevisions {
     return this.#overlay.entries.removed.spans;
   }
 
-  /** A short summary of the changed keys: a few prefixes, as binary strings. Each changed key starts with one of them. */
+  /**
+   * A short summary of the changed keys: a few prefixes, as binary strings. Each changed key starts with one
+   * of them.
+   */
   get changedPrefixes(): readonly string[] {
     const keyStrings = this.changedRows.map(({ key }) => binaryString(key));
     for (const span of this.removedSpans) pushAll(keyStrings, span.names);
@@ -367,7 +383,10 @@ export class WriteSession implements TxnStore, StoreRevisions {
     this.#compactRevision = revision;
   }
 
-  /** Advances to a later revision, between two commands. All earlier revisions count as compacted, so that no watcher can continue across the skipped revisions. */
+  /**
+   * Advances to a later revision, between two commands. All earlier revisions count as compacted, so that no
+   * watcher can continue across the skipped revisions.
+   */
   jumpTo(revision: Revision): void {
     this.#compactRevision = revision;
     this.#revision = revision;
@@ -417,7 +436,8 @@ export class WriteSession implements TxnStore, StoreRevisions {
   /**
    * Returns the in-memory entries of the keys that the running transaction has changed and may change again.
    *
-   * Such a key may have a large value that the transaction will replace. The value's event row is then marked as unreferenced now, because the row can't be changed once it is written.
+   * Such a key may have a large value that the transaction will replace. The value's event row is then marked
+   * as unreferenced now, because the row can't be changed once it is written.
    */
   #entriesThatMayChangeAgain(): readonly LatestEntry[] {
     const txn = this.#runningTxn;
@@ -453,7 +473,12 @@ export class WriteSession implements TxnStore, StoreRevisions {
   #recordBulkDelete(key: Uint8Array, row: Uint8Array): void {
     const supersededRevision = modRevisionOfLatest(row);
     const historyBytes = historyRowBytes(key, valueBytesOfLatest(row));
-    const metadata = { main: this.#nextRevision, sub: this.#nextSubRevision, supersededRevision, historyBytes };
+    const metadata = {
+      main: this.#nextRevision,
+      sub: this.#nextSubRevision,
+      supersededRevision,
+      historyBytes,
+    };
     if (isLeased(row)) this.#leaseAttachments.onLeaseChange(key, leaseOfLatest(row), NO_LEASE);
     this.sizeListener?.onResize(key, liveKeyValueBytes(key, row), 0, this);
     this.#recorder.appendDelete(key, metadata);

@@ -41,8 +41,8 @@ export function checkPut(view: ReadView, request: PutRequest, leases: LeaseTable
 /**
  * Checks a put inside a transaction. As in etcd, the key is checked before the lease.
  *
- * @param deletedBefore Ranges that the transaction deletes before the put. A key in these ranges has no value or
- *   lease to keep.
+ * @param deletedBefore Ranges that the transaction deletes before the put. A key in these ranges has no value
+ *   or lease to keep.
  */
 export function checkPutOfTxn(
   view: ReadView,

@@ -42,7 +42,10 @@ const UNSET_REVISION = 0 as Revision;
 export class OperationRunner {
   readonly #startRevision: Revision;
   readonly #changedRanges: KeyRange[] = [];
-  /** Copies of the versions that this command has put, by the key range of their put. They are made only if a transaction changes a key twice, because no revision shows such versions. */
+  /**
+   * Copies of the versions that this command has put, by the key range of their put. They are made only if a
+   * transaction changes a key twice, because no revision shows such versions.
+   */
   #interimVersionCopies: Map<KeyRange, StoredVersion> | undefined;
 
   constructor(
@@ -62,7 +65,10 @@ export class OperationRunner {
   }
 
   put(request: PutRequest): PutResponse {
-    const unreadPrevKvs = this.#recordUpcomingChange({ key: request.key, rangeEnd: undefined }, request.prevKv);
+    const unreadPrevKvs = this.#recordUpcomingChange(
+      { key: request.key, rangeEnd: undefined },
+      request.prevKv,
+    );
     return unreadPrevKvs === undefined
       ? this.store.put(request)
       : { ...this.store.put(withoutPrevKv(request)), unread: unreadPrevKvs };
@@ -77,7 +83,8 @@ export class OperationRunner {
   /**
    * Records the keys that a put or delete is about to change.
    *
-   * @returns If the previous key-values are requested and exceed the memory budget: the range from which to read them later.
+   * @returns If the previous key-values are requested and exceed the memory budget: the range from which to
+   *   read them later.
    */
   #recordUpcomingChange(keyRange: KeyRange, wantsPrevKv: boolean): UnreadRange | undefined {
     const unread = wantsPrevKv ? this.#deferIfOverBudget(toUnlimitedRangeRequest(keyRange)) : undefined;
@@ -111,7 +118,8 @@ export class OperationRunner {
       // A large value in an event row can be read later, because compaction keeps the row until this response
       // is sent. A large value in `history` must be read now, because the key's second change removes it.
       const isValueInEventRow = version.value instanceof UnreadValue && version.value.column === "event";
-      if (!copies.has(changedRange)) copies.set(changedRange, isValueInEventRow ? version : withValue(view, version));
+      if (!copies.has(changedRange))
+        copies.set(changedRange, isValueInEventRow ? version : withValue(view, version));
       versionsByKey.set(binaryString(changedRange.key), copies.get(changedRange)!);
     }
     return [...versionsByKey.values()];

@@ -119,7 +119,13 @@ export class ReadTxn implements Disposable {
     for (let { key } = compare; ;) {
       if (isSpent(this.#budget)) yield;
       const { view, revisions } = this.source;
-      const versions = openVersions(view, { ...compare, key }, revision, revisions().revision, comparesValues);
+      const versions = openVersions(
+        view,
+        { ...compare, key },
+        revision,
+        revisions().revision,
+        comparesValues,
+      );
       this.#budget.rows -= SEEK_COST_IN_ROWS;
       try {
         do {

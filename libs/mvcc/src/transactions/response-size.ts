@@ -21,7 +21,10 @@ export interface ResponseSizeLimits {
   readonly responseBytesMax: number;
 }
 
-/** True if a response with all key-values in the range `keys` would be too large, as for a deletion with `prev_kv`. */
+/**
+ * True if a response with all key-values in the range `keys` would be too large, as for a deletion with
+ * `prev_kv`.
+ */
 export function isDeletionTooLarge(limits: ResponseSizeLimits, keys: KeyRange): boolean {
   return isTooLarge(limits, [{ keys }], 0);
 }

@@ -10,7 +10,11 @@ export interface KeyChangedTwice {
   readonly putsBeforeLast: number;
 }
 
-/** Finds the keys that a transaction changes twice. Validation refuses most such transactions. But like etcd, it accepts a put and a deletion of the same key in two cases: the deletion has no upper end, or it is in a later nested transaction. */
+/**
+ * Finds the keys that a transaction changes twice. Validation refuses most such transactions. But like etcd,
+ * it accepts a put and a deletion of the same key in two cases: the deletion has no upper end, or it is in a
+ * later nested transaction.
+ */
 export class RunningTxn {
   /** The number of puts that have run. */
   puts = 0;

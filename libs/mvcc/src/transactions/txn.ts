@@ -7,10 +7,16 @@ import { OperationRunner, withoutPrevKv, type TxnStore } from "./operation-runne
 import type { KeyRange, RequestOp, ResponseOp, Revision, TxnRequest, TxnResponse } from "../model/types";
 import type { ReadView } from "../model/view";
 
-/** The branches that a transaction takes, as flags: true for `success` and false for `failure`. The first flag is for the transaction itself. The flags of the nested transactions in the taken branch follow, depth first. All compares see the state before the transaction. */
+/**
+ * The branches that a transaction takes, as flags: true for `success` and false for `failure`. The first flag
+ * is for the transaction itself. The flags of the nested transactions in the taken branch follow, depth
+ * first. All compares see the state before the transaction.
+ */
 export type TxnPath = readonly boolean[];
 
-/** Evaluates all compares of a transaction, and returns which branches it and its nested transactions take. */
+/**
+ * Evaluates all compares of a transaction, and returns which branches it and its nested transactions take.
+ */
 export function choosePath(view: ReadView, txn: TxnRequest, currentRevision: Revision): TxnPath {
   const path: boolean[] = [];
   appendBranchChoices(view, txn, currentRevision, path);
@@ -100,9 +106,11 @@ class TxnChecker {
 }
 
 /**
- * Runs a transaction that has passed `checkTxn`, taking the branches that `path` lists. Each operation sees the changes of earlier ones.
+ * Runs a transaction that has passed `checkTxn`, taking the branches that `path` lists. Each operation sees
+ * the changes of earlier ones.
  *
- * @param budget The memory budget for the response, or `undefined` if no client waits for the response. In that case nothing is read for the response, and its list of results is empty.
+ * @param budget The memory budget for the response, or `undefined` if no client waits for the response. In
+ *   that case nothing is read for the response, and its list of results is empty.
  */
 export function runTxn(
   store: TxnStore,
@@ -171,7 +179,8 @@ export function executedOperations(txn: TxnRequest, path: TxnPath): readonly Req
 /**
  * Appends the operations that run in `txn`, recursively.
  *
- * A generator inside {@link executedOperations} is avoided on purpose. V8 would create a hidden class for it on each call, and that class would keep the whole request in memory until the next full garbage collection.
+ * A generator inside {@link executedOperations} is avoided on purpose. V8 would create a hidden class for it
+ * on each call, and that class would keep the whole request in memory until the next full garbage collection.
  *
  * @param pathIndex The index in `path` of the flag that says which branch `txn` takes.
  * @returns The index in `path` after the flags of `txn` and all its nested transactions.

@@ -74,7 +74,11 @@ export function encodeBatchResponse(responses: readonly BatchCallResult[]): Uint
   }).finish();
 }
 
-/** Returns the protobuf tags and lengths that precede one call's response of this size in an encoded batch response. A batch response can be sent as a sequence of such heads and responses, so a large response needn't be copied. */
+/**
+ * Returns the protobuf tags and lengths that precede one call's response of this size in an encoded batch
+ * response. A batch response can be sent as a sequence of such heads and responses, so a large response
+ * needn't be copied.
+ */
 export function encodeBatchEntryHead(responseBytes: number): Uint8Array {
   const okFieldHead = encodeFieldOneHead(responseBytes);
   return Uint8Array.from([...encodeFieldOneHead(okFieldHead.length + responseBytes), ...okFieldHead]);

@@ -20,7 +20,11 @@ const UNAUTHENTICATED = 16;
  */
 const NO_FIXED_TEXT = undefined;
 
-/** The name, gRPC status code and error text of each failure. Quorate's own clients recognise a failure by its name, which is sent along with the text. etcd's clients recognise it by comparing the text. So the texts are etcd's, byte for byte (etcd: api/v3rpc/rpctypes/error.go). */
+/**
+ * The name, gRPC status code and error text of each failure. Quorate's own clients recognise a failure by its
+ * name, which is sent along with the text. etcd's clients recognise it by comparing the text. So the texts
+ * are etcd's, byte for byte (etcd: api/v3rpc/rpctypes/error.go).
+ */
 export const FAILURES = {
   "key-not-provided": [INVALID_ARGUMENT, "etcdserver: key is not provided"],
   // etcd has no error text of its own for a transaction operation without a request, and sends "key not
@@ -124,16 +128,20 @@ export const FAILURES = {
     "quorate: the answer would be larger than a client can take or this member may hold, and nothing was changed: ask for fewer " +
       "keys at once, without prev_kv, or for a RangeStream",
   ],
-  // etcd documents the status RESOURCE_EXHAUSTED for this error, but sends UNKNOWN by mistake. The difference is harmless, because clients compare the text.
+  // etcd documents the status RESOURCE_EXHAUSTED for this error, but sends UNKNOWN by mistake. The difference
+  // is harmless, because clients compare the text.
   "too-many-requests": [RESOURCE_EXHAUSTED, "etcdserver: too many requests"],
   // The gateway's home member (the member that it represents) isn't the leader, and the request must not be
   // forwarded.
   "not-leader": [FAILED_PRECONDITION, "etcdserver: not leader"],
   // The caller requires a leader, and none is known.
   "no-leader": [UNAVAILABLE, "etcdserver: no leader"],
-  // A former leader has rejected the write. In the meantime, a later write of the same connection has overtaken this write.
+  // A former leader has rejected the write. In the meantime, a later write of the same connection has
+  // overtaken this write.
   "leader-changed": [UNAVAILABLE, "etcdserver: leader changed"],
-  // The leader has rejected a write as outdated, by the sequence number or the leader epoch in its header: see write-sequence.ts. The client library resends the write, unless it has already given up on that write.
+  // The leader has rejected a write as outdated, by the sequence number or the leader epoch in its header:
+  // see write-sequence.ts. The client library resends the write, unless it has already given up on that
+  // write.
   "stale-write": [
     UNAVAILABLE,
     "quorate: the write has arrived too late: the leader has changed, or a later write of its client was first",
@@ -154,7 +162,8 @@ export const FAILURES = {
     UNAVAILABLE,
     "quorate: the audit log can't be written, so this member refuses the request",
   ],
-  // When an etcd member is down, its clients can't connect. They see UNAVAILABLE, and retry at another endpoint. This error has the same status, so that clients react in the same way.
+  // When an etcd member is down, its clients can't connect. They see UNAVAILABLE, and retry at another
+  // endpoint. This error has the same status, so that clients react in the same way.
   "member-unreachable": [UNAVAILABLE, "etcdserver: server stopped"],
   malformed: [INVALID_ARGUMENT, NO_FIXED_TEXT],
   "unsupported-content-type": [INVALID_ARGUMENT, NO_FIXED_TEXT],

@@ -32,7 +32,11 @@ export function hasOfferRequest(encodedRange: Uint8Array): boolean {
   return encodedRange[0] === OFFER_FIELD_TAG[0] && encodedRange[1] === OFFER_FIELD_TAG[1];
 }
 
-/** Returns whether a range request is a queue worker's request for job offers, and reads only a few keys. The limit is needed because these requests are served in shared batches, where a long range would delay the requests of other workers. */
+/**
+ * Returns whether a range request is a queue worker's request for job offers, and reads only a few keys. The
+ * limit is needed because these requests are served in shared batches, where a long range would delay the
+ * requests of other workers.
+ */
 export function isShortOfferRequest(bytes: Uint8Array, range: RangeRequest): boolean {
   const hasFewJobs = range.limit > 0 && range.limit <= OFFERED_JOBS_MAX;
   return hasOfferRequest(bytes) && hasFewJobs && !isLongRange({ ...range, limit: 1 });

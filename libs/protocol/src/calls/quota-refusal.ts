@@ -30,7 +30,10 @@ export const QUOTA_UNITS = {
   watchers: "watchers",
 };
 
-/** Formats the error text for an exceeded rate limit or watcher limit. The other limits, such as bytes and keys, are enforced by the members, and `quotaErrorText` formats their errors. */
+/**
+ * Formats the error text for an exceeded rate limit or watcher limit. The other limits, such as bytes and
+ * keys, are enforced by the members, and `quotaErrorText` formats their errors.
+ */
 export function quotaRefusalText(refusal: QuotaRefusal, requestedAmount = 1): string {
   const { use: currentUsage, retryMs } = refusal;
   const additionText = requestedAmount > 1 ? `; the request would add ${requestedAmount}` : "";

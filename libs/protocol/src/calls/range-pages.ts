@@ -27,8 +27,8 @@ const MORE_TAG = tag(3, VARINT);
 const COUNT_TAG = tag(4, VARINT);
 
 /**
- * Splits a `RangeResponse`. Works only for responses of Quorate's raft-nodes, which write the fields in the order
- * header, `kvs`, `more`, `count`.
+ * Splits a `RangeResponse`. Works only for responses of Quorate's raft-nodes, which write the fields in the
+ * order header, `kvs`, `more`, `count`.
  *
  * @throws {DecodeError} It isn't such a response.
  */
@@ -101,7 +101,11 @@ export function encodeRangeTail({ more, count }: RangeEnd): Uint8Array {
   return etcdserverpb.RangeResponse.encode({ more, count }).finish();
 }
 
-/** Reads the revision from the header of an encoded etcdserverpb response. Works only for responses of Quorate's raft-nodes, which write the header first. Returns 0 if there is no header, as in responses that aren't about keys. */
+/**
+ * Reads the revision from the header of an encoded etcdserverpb response. Works only for responses of
+ * Quorate's raft-nodes, which write the header first. Returns 0 if there is no header, as in responses that
+ * aren't about keys.
+ */
 export function decodeHeaderRevision(response: Uint8Array): number {
   if (response[0] !== HEADER_TAG) return 0;
   const reader = Reader.create(response);

@@ -1,9 +1,15 @@
 /**
- * The sequence data that a client sends with each message of writes. They keep a write that the client has abandoned from being applied late, and overwriting the client's later writes.
+ * The sequence data that a client sends with each message of writes. They keep a write that the client has
+ * abandoned from being applied late, and overwriting the client's later writes.
  *
- * A write without a response may still wait in a paused gateway, and reach the leader at any later time. So a client gives each message of writes a sequence number. Each message also carries the highest number that the client has abandoned. The leader remembers that number, and rejects all messages up to it.
+ * A write without a response may still wait in a paused gateway, and reach the leader at any later time. So a
+ * client gives each message of writes a sequence number. Each message also carries the highest number that
+ * the client has abandoned. The leader remembers that number, and rejects all messages up to it.
  *
- * Only the leader keeps this table of numbers, and only in memory. Replicating the numbers would slow every write, and they could never be deleted. Instead, the table has an id, its *epoch*, and a message is valid only if it names the current epoch. A new leader starts a new epoch, and so does a leader whose table is full. A client learns the epoch from a rejection, and resends only those writes that it still waits for.
+ * Only the leader keeps this table of numbers, and only in memory. Replicating the numbers would slow every
+ * write, and they could never be deleted. Instead, the table has an id, its *epoch*, and a message is valid
+ * only if it names the current epoch. A new leader starts a new epoch, and so does a leader whose table is
+ * full. A client learns the epoch from a rejection, and resends only those writes that it still waits for.
  */
 
 export interface WriteSequence {

@@ -1,5 +1,8 @@
 import { messageOf } from "@quorate/base";
-/** The bytes are not a valid encoding of the expected message. This is the sender's mistake, so the receiver must not crash because of it. */
+/**
+ * The bytes are not a valid encoding of the expected message. This is the sender's mistake, so the receiver
+ * must not crash because of it.
+ */
 export class DecodeError extends Error {
   override readonly name = "DecodeError";
   readonly code = "malformed";

@@ -14,7 +14,11 @@ const int32Halves = new Int32Array(2);
 const signed64View = new BigInt64Array(int32Halves.buffer);
 const unsigned64View = new BigUint64Array(int32Halves.buffer);
 
-/** Converts a signed 64-bit field to a number, clamped to the range of safe integers. Clients may send any int64. The store's own numbers are all safe integers, so a clamped value still compares with them in the same way. */
+/**
+ * Converts a signed 64-bit field to a number, clamped to the range of safe integers. Clients may send any
+ * int64. The store's own numbers are all safe integers, so a clamped value still compares with them in the
+ * same way.
+ */
 export function saturatingNumber(value: WireInt64): number {
   if (typeof value === "number") return clampToSafeInteger(value);
   const { high, low } = value;
@@ -32,7 +36,8 @@ export function toSafeCounter(value: WireInt64 | null | undefined, fieldName: st
   if (value == null) return 0;
   if (typeof value === "number") return value;
   const counter = (value.high >>> 0) * TWO_TO_32 + (value.low >>> 0);
-  if (counter > Number.MAX_SAFE_INTEGER) throw new DecodeError(fieldName, `${value.toString()} is above 2^53-1`);
+  if (counter > Number.MAX_SAFE_INTEGER)
+    throw new DecodeError(fieldName, `${value.toString()} is above 2^53-1`);
   return counter;
 }
 

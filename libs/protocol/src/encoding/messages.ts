@@ -5,7 +5,11 @@ import { recycleWriters } from "./recycled-writer";
 
 export { authpb, etcdserverpb, grpc, mvccpb, quorate, v3electionpb, v3lockpb } from "../../gen/protocol";
 
-/** The maximum nesting depth of protobuf messages. The default of protobufjs is 100, which is too low. etcd accepts transactions that are nested 128 deep, because it allows 128 operations and each level uses at least one. Each level consists of two messages. */
+/**
+ * The maximum nesting depth of protobuf messages. The default of protobufjs is 100, which is too low. etcd
+ * accepts transactions that are nested 128 deep, because it allows 128 operations and each level uses at
+ * least one. Each level consists of two messages.
+ */
 export const NESTING_MAX = 512;
 
 // The generated protobuf code reads the nesting limit from these globals on each call. There is no other way

@@ -8,7 +8,11 @@ const FIXED_64 = 1;
 const LENGTH_DELIMITED = 2;
 const EMPTY = new Uint8Array(0);
 
-/** Encodes a protobuf message into a sequence of buffers of equal size, the "parts". A part is never enlarged or copied, so the content of a message of any size is copied only once. The length of a field must be known before its content is written. */
+/**
+ * Encodes a protobuf message into a sequence of buffers of equal size, the "parts". A part is never enlarged
+ * or copied, so the content of a message of any size is copied only once. The length of a field must be known
+ * before its content is written.
+ */
 export class PartWriter {
   #currentPart: Uint8Array = EMPTY;
   #usedBytesInCurrentPart = 0;
@@ -31,7 +35,10 @@ export class PartWriter {
     return fullParts;
   }
 
-  /** Removes and returns the message's only part. The message must fill that part exactly. Nothing may be written afterwards. */
+  /**
+   * Removes and returns the message's only part. The message must fill that part exactly. Nothing may be
+   * written afterwards.
+   */
   takeOnlyPart(): Uint8Array {
     invariant(
       this.#usedBytesInCurrentPart === this.partBytes && this.#fullParts.length === 0,
@@ -42,7 +49,9 @@ export class PartWriter {
     return part;
   }
 
-  /** Removes and returns the last, partly filled part, which may be empty. Nothing may be written afterwards. */
+  /**
+   * Removes and returns the last, partly filled part, which may be empty. Nothing may be written afterwards.
+   */
   takeLast(): Uint8Array {
     const lastPart = copyBytes(this.#currentPart.subarray(0, this.#usedBytesInCurrentPart));
     this.#currentPart = EMPTY;
@@ -88,7 +97,12 @@ export class PartWriter {
     this.begin(field, length);
     if (length > this.#currentPart.length - this.#usedBytesInCurrentPart)
       return this.raw(source.subarray(start, start + length));
-    this.#usedBytesInCurrentPart += source.copy(this.#currentPart, this.#usedBytesInCurrentPart, start, start + length);
+    this.#usedBytesInCurrentPart += source.copy(
+      this.#currentPart,
+      this.#usedBytesInCurrentPart,
+      start,
+      start + length,
+    );
   }
 
   /** Writes bytes that are already encoded. */

@@ -17,7 +17,8 @@ export class RecycledWriter extends BufferWriter {
     super();
     if (spareBuffer === undefined) return;
     this.buf = spareBuffer;
-    spareBuffer = undefined; // takes the buffer exclusively, because another writer may start before this one finishes
+    // Takes the buffer exclusively, because another writer may start before this one finishes.
+    spareBuffer = undefined;
   }
 
   /**
@@ -56,7 +57,10 @@ export class RecycledWriter extends BufferWriter {
   }
 }
 
-/** Makes the generated protobuf code use {@link RecycledWriter}. That code calls `Writer.create` for each message, so this replaces that function. */
+/**
+ * Makes the generated protobuf code use {@link RecycledWriter}. That code calls `Writer.create` for each
+ * message, so this replaces that function.
+ */
 export function recycleWriters(): void {
   Writer.create = () => new RecycledWriter();
 }

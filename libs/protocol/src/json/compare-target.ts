@@ -14,7 +14,9 @@ const TARGETS_BY_OPERAND_FIELD: Readonly<Record<string, keyof typeof CompareTarg
 };
 
 /**
- * Infers the `target` of a transaction compare that has an operand but no target. Without this, the target would default to VERSION, as in etcd. A compare with only `mod_revision: 5` would then check "the version is 0", which is true for a missing key.
+ * Infers the `target` of a transaction compare that has an operand but no target. Without this, the target
+ * would default to VERSION, as in etcd. A compare with only `mod_revision: 5` would then check "the version
+ * is 0", which is true for a missing key.
  *
  * @param compare The fields that are given, by their names in the proto.
  * @param path The JSON path of the compare in the request.

@@ -64,7 +64,8 @@ function readMessage(type: Type, json: JsonValue, location: JsonLocation): Messa
     const fieldValue = field.repeated
       ? readList(field, value, fieldLocation)
       : readValue(field, value, fieldLocation);
-    // In protobuf, an optional bytes field such as `range_end` may be empty or missing, and the two differ. In JSON both mean missing, as in etcd.
+    // In protobuf, an optional bytes field such as `range_end` may be empty or missing, and the two differ.
+    // In JSON both mean missing, as in etcd.
     if (field.partOf?.isProto3Optional && fieldValue instanceof Uint8Array && fieldValue.length === 0)
       continue;
     message[field.name] = fieldValue;

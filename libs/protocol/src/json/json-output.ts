@@ -5,7 +5,10 @@ import type Long from "long";
 import { signedId, unsignedId } from "../encoding/int64";
 
 export interface JsonOutputOptions {
-  /** If true, bytes fields become plain text, or an object such as `{"base64":"AAE="}` if they aren't UTF-8. Otherwise they become base64, as in etcd. */
+  /**
+   * If true, bytes fields become plain text, or an object such as `{"base64":"AAE="}` if they aren't UTF-8.
+   * Otherwise they become base64, as in etcd.
+   */
   readonly text?: boolean;
 }
 

@@ -19,7 +19,11 @@ export function findMessageType(name: string): Type {
   return typesByName.getOrInsertComputed(name, () => loadRoot().lookupType(name));
 }
 
-/** Maps each name that JSON input may use for a field to that field. Each field is accepted under its name in the proto file, and under that name in lowerCamelCase. A member of a oneof is also accepted under the name that Go's generated code uses. */
+/**
+ * Maps each name that JSON input may use for a field to that field. Each field is accepted under its name in
+ * the proto file, and under that name in lowerCamelCase. A member of a oneof is also accepted under the name
+ * that Go's generated code uses.
+ */
 export function inputFieldsOf(type: Type): ReadonlyMap<string, Field> {
   let fields = fieldsByType.get(type);
   if (fields === undefined) {

@@ -18,10 +18,13 @@ export const JSON_NESTING_MAX = 1024;
 export class TooManyEntriesError extends SyntaxError {}
 
 /**
- * Like `JSON.parse`, but integers beyond 2^53 become exact bigints, because clients send lease ids without quotes.
+ * Like `JSON.parse`, but integers beyond 2^53 become exact bigints, because clients send lease ids without
+ * quotes.
  *
- * @param entriesMax The maximum total number of entries in all lists. The total number of fields in all objects may be {@link FIELDS_PER_ENTRY} times as high.
- * @throws {SyntaxError} `text` is not JSON, is nested deeper than {@link JSON_NESTING_MAX}, or has too many entries, fields or distinct sequences of field names.
+ * @param entriesMax The maximum total number of entries in all lists. The total number of fields in all
+ *   objects may be {@link FIELDS_PER_ENTRY} times as high.
+ * @throws {SyntaxError} `text` is not JSON, is nested deeper than {@link JSON_NESTING_MAX}, or has too many
+ *   entries, fields or distinct sequences of field names.
  */
 export function parseJson(text: string, entriesMax = LIST_ENTRIES_MAX): JsonValue {
   const { hasLongNumber } = checkJsonLimits(text, entriesMax);
@@ -69,7 +72,10 @@ export function messageToJson(
   return decodedMessageToJson(schema, decodeMessage(type, schema, bytes), options);
 }
 
-/** The limit on object fields in a JSON text is this multiple of the limit on list entries. An operation of a transaction is one list entry, and usually has three or four fields. */
+/**
+ * The limit on object fields in a JSON text is this multiple of the limit on list entries. An operation of a
+ * transaction is one list entry, and usually has three or four fields.
+ */
 const FIELDS_PER_ENTRY = 5;
 /**
  * The maximum number of distinct object layouts (sequences of field names) in one JSON text. V8 creates a
@@ -99,8 +105,8 @@ function checkJsonLimits(text: string, entriesMax: number): { readonly hasLongNu
   const openBrackets: number[] = [];
   /** For each nesting depth, a hash of the field names that the open object has had so far. */
   const layoutHashesByDepth = [HASH_SEED];
-  // A field takes at least 4 characters, so a shorter text can't exceed `OBJECT_LAYOUTS_MAX`, and its layouts aren't
-  // tracked.
+  // A field takes at least 4 characters, so a shorter text can't exceed `OBJECT_LAYOUTS_MAX`, and its layouts
+  // aren't tracked.
   const seenLayoutHashes = text.length > 4 * OBJECT_LAYOUTS_MAX ? new Set<number>() : undefined;
   let listEntryCount = 0;
   let fieldCount = 0;

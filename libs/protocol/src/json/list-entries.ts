@@ -9,7 +9,10 @@ import { BYTES, NESTING_MAX } from "../encoding/messages";
  * of `--max-txn-ops` has far fewer.
  */
 export const LIST_ENTRIES_MAX = 65_536;
-/** Some messages carry many requests: a batch of calls, or the commands of a watch stream. The limit on list entries in such a message is this multiple of the limit for a single request. */
+/**
+ * Some messages carry many requests: a batch of calls, or the commands of a watch stream. The limit on list
+ * entries in such a message is this multiple of the limit for a single request.
+ */
 export const BATCH_ENTRIES_FACTOR = 4;
 
 /**
@@ -35,7 +38,10 @@ export interface ListFields {
 
 const REPEATED_FIELD = { entries: 1 };
 const PACKED_FIELD = { entries: "packed" } as const;
-/** The list fields of a `TxnRequest`: 1 is `compare`, 2 is `success` and 3 is `failure`. Field 4 of an operation is a nested transaction. */
+/**
+ * The list fields of a `TxnRequest`: 1 is `compare`, 2 is `success` and 3 is `failure`. Field 4 of an
+ * operation is a nested transaction.
+ */
 const TXN_LIST_FIELDS: ListFields = { 1: REPEATED_FIELD };
 TXN_LIST_FIELDS[2] = TXN_LIST_FIELDS[3] = {
   entries: 1,
@@ -65,8 +71,8 @@ export const WATCH_COMMAND_LISTS: ListFields = {
 };
 
 /**
- * True if the lists of an encoded message have more than `entriesMax` entries. A malformed message is counted as far
- * as it can be read.
+ * True if the lists of an encoded message have more than `entriesMax` entries. A malformed message is counted
+ * as far as it can be read.
  */
 export function hasMoreEntries(message: Uint8Array, listFields: ListFields, entriesMax: number): boolean {
   // The densest case is a call in a batch, which counts as 12 entries and takes 2 bytes. So a message has at

@@ -1,4 +1,6 @@
-/** Returns the name that `input` is probably a misspelling of, or `undefined` if no name is similar enough. */
+/**
+ * Returns the name that `input` is probably a misspelling of, or `undefined` if no name is similar enough.
+ */
 export function nearestName(input: string, names: Iterable<string>): string | undefined {
   const normalizedInput = normalize(input);
   if (normalizedInput.length > NAME_CHARACTERS_MAX) return undefined;
@@ -24,7 +26,10 @@ function normalize(name: string): string {
   return name.toLowerCase().replace(/[_-]/g, "");
 }
 
-/** Returns the Levenshtein distance: how many letters must be inserted, removed or replaced to turn `from` into `to`. */
+/**
+ * Returns the Levenshtein distance: how many letters must be inserted, removed or replaced to turn `from`
+ * into `to`.
+ */
 function editDistance(from: string, to: string): number {
   let previousRow = Array.from({ length: to.length + 1 }, (_, index) => index);
   for (let i = 1; i <= from.length; i += 1) {

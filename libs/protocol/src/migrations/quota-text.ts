@@ -12,7 +12,8 @@ const QUOTA_ERROR_PATTERN =
  * @returns `undefined` for the text of another error.
  */
 export function parseLegacyQuotaError(text: string): QuotaRefusal | undefined {
-  const [, subjectKind, escapedName = "", limit, unit, currentUsage, retryMs] = QUOTA_ERROR_PATTERN.exec(text) ?? [];
+  const [, subjectKind, escapedName = "", limit, unit, currentUsage, retryMs] =
+    QUOTA_ERROR_PATTERN.exec(text) ?? [];
   const limitName = (Object.keys(QUOTA_UNITS) as QuotaRefusal["name"][]).find(
     (candidate) => QUOTA_UNITS[candidate] === unit,
   );

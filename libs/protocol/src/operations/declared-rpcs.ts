@@ -114,7 +114,10 @@ export interface DeclaredRpc extends RpcSchema {
   readonly httpPaths: readonly string[];
 }
 
-/** The proto option `google.api.http`, which gives a method its HTTP routes. Only the fields that our proto files use are declared. */
+/**
+ * The proto option `google.api.http`, which gives a method its HTTP routes. Only the fields that our proto
+ * files use are declared.
+ */
 interface HttpRule {
   /** The URL path for `POST` requests. */
   readonly post?: string;
@@ -138,7 +141,10 @@ export function declaredRpcs(): readonly DeclaredRpc[] {
   );
 }
 
-function findServices(namespace: INamespace, namespacePath: readonly string[]): (readonly [string, IService])[] {
+function findServices(
+  namespace: INamespace,
+  namespacePath: readonly string[],
+): (readonly [string, IService])[] {
   return Object.entries(namespace.nested ?? {}).flatMap(([name, nested]) => {
     const nestedPath = [...namespacePath, name];
     if (isService(nested)) return [[nestedPath.join("."), nested] as const];

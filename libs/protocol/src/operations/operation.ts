@@ -17,7 +17,10 @@ export interface Operation {
    * field whose value it shows.
    */
   readonly logs?: Readonly<Record<string, string>>;
-  /** The last tokens of the operation's NATS subject. The default is the lower-case service and method, such as `kv.deleterange`. `none` means that the operation is not served over NATS. */
+  /**
+   * The last tokens of the operation's NATS subject. The default is the lower-case service and method, such
+   * as `kv.deleterange`. `none` means that the operation is not served over NATS.
+   */
   readonly subject?: NatsSubject | "none";
   /**
    * If set, NATS users with the role `client` may use this operation's subject. Otherwise the brokers allow
@@ -29,7 +32,10 @@ export interface Operation {
    * ignored, and the operation would really be carried out.
    */
   readonly isStrict?: true;
-  /** NATS clients can send several calls in one batch message. This is the `kind` that marks this operation in such a batch. Missing if the operation can't be batched. */
+  /**
+   * NATS clients can send several calls in one batch message. This is the `kind` that marks this operation in
+   * such a batch. Missing if the operation can't be batched.
+   */
   readonly inBatch?: BatchCall["kind"];
   /**
    * Exempts the operation from rate limits. By default, a request counts against the rate limits that
@@ -40,7 +46,10 @@ export interface Operation {
    *   backup, or consider the gateway dead
    */
   readonly rate?: "outside-quotas" | "unlimited";
-  /** Says whether the call's request or its response stream may be large. While memory is short, large requests and streams wait in a queue. Never set `request` for a call that may block for a long time. */
+  /**
+   * Says whether the call's request or its response stream may be large. While memory is short, large
+   * requests and streams wait in a queue. Never set `request` for a call that may block for a long time.
+   */
   readonly large?: "request" | "stream";
   /**
    * Set if the call waits for other clients, possibly forever. Such a call must be cancelled when its
@@ -58,8 +67,10 @@ export type NatsSubject = `${ApiService}.${string}`;
  *
  * - `anyone`: callers without a token too
  * - `user`: every user
- * - `health`: every user, and also a caller with a health token (a restricted token that is issued without a leader)
- * - `status`: like `health`, but checked against the user list of the gateway's own member, so no quorum is needed
+ * - `health`: every user, and also a caller with a health token (a restricted token that is issued without a
+ *   leader)
+ * - `status`: like `health`, but checked against the user list of the gateway's own member, so no quorum is
+ *   needed
  * - `user-at-member`: every user. The members check the caller, as for a write
  * - `keys`: a user who may read or write the keys that the request names. Members check this
  * - `recipe`: like `keys`, for locks and elections, whose errors have no gRPC code of their own
@@ -69,8 +80,8 @@ export type NatsSubject = `${ApiService}.${string}`;
  * - `own-user`, `own-role`: a user who reads their own account, or a role that they have
  * - `root-to-change`: every user may read, only root may change
  * - `root`: only root
- * - `last-known-root`: only root. Without a leader, the last known user list decides, and root may also use a token for
- *   health
+ * - `last-known-root`: only root. Without a leader, the last known user list decides, and root may also use a
+ *   token for health
  */
 export type Permission =
   | "anyone"

@@ -125,7 +125,8 @@ const OPERATION_TABLE = {
     rate: "outside-quotas",
   },
 
-  // The brokers let any NATS client call the quota operations, just as they do for the `auth` operations. That is safe, because the cluster itself lets only root change quotas.
+  // The brokers let any NATS client call the quota operations, just as they do for the `auth` operations.
+  // That is safe, because the cluster itself lets only root change quotas.
   "quorate.api.v1.Quotas/QuotaSet": {
     permission: "root",
     audit: "admin",
@@ -178,7 +179,8 @@ const OPERATION_TABLE = {
   },
   "v3electionpb.Election/Resign": { permission: "recipe", audit: "write", rate: "outside-quotas" },
 
-  // Some of the Inspection operations check further permissions in their handlers. Their NATS subjects begin with `maintenance`, so the brokers' permissions for that prefix apply to them.
+  // Some of the Inspection operations check further permissions in their handlers. Their NATS subjects begin
+  // with `maintenance`, so the brokers' permissions for that prefix apply to them.
   "quorate.api.v1.Inspection/Overview": {
     permission: "health",
     audit: "read",

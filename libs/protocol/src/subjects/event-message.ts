@@ -4,7 +4,10 @@ import { saturatingNumber, signedId } from "../encoding/int64";
 import { decodeMessage, mvccpb } from "../encoding/messages";
 import type { PublicSubjects } from "./public-subjects";
 
-/** The NATS headers of a published key change. Numbers are decimal; a lease id is hexadecimal, as etcdctl shows it. */
+/**
+ * The NATS headers of a published key change. Numbers are decimal; a lease id is hexadecimal, as etcdctl
+ * shows it.
+ */
 export const EVENT_HEADERS = {
   /** The revision of the change. */
   revision: "Quorate-Revision",

@@ -1,7 +1,11 @@
 import { binaryString, binaryStringToBytes, equalBytes, utf8 } from "@quorate/base";
 import type { PublicSubjects } from "./public-subjects";
 
-/** Matches an event prefix as an operator writes it. Changes of the keys under an event prefix are published on NATS. The prefix must end with a slash, because a broker permission can only match whole subject tokens. Its length is limited so that its NATS subject doesn't get too long. */
+/**
+ * Matches an event prefix as an operator writes it. Changes of the keys under an event prefix are published
+ * on NATS. The prefix must end with a slash, because a broker permission can only match whole subject tokens.
+ * Its length is limited so that its NATS subject doesn't get too long.
+ */
 export const EVENT_PREFIX = /(?:[^%,]|%[0-9a-fA-F]{2}){0,200}\//;
 
 /** Describes a valid event prefix. Error messages print this text after the word "needs". */

@@ -24,13 +24,19 @@ export const SERVICE_NAME = {
   backup: "quorate-backup",
 } as const;
 
-/** A login request sends this value in place of a token. It tells the gateway that the client accepts a health token if the cluster has no leader. A health token is valid only for reading the members' health. */
+/**
+ * A login request sends this value in place of a token. It tells the gateway that the client accepts a health
+ * token if the cluster has no leader. A health token is valid only for reading the members' health.
+ */
 export const HEALTH_IS_ENOUGH = "health";
 
 /** The default inbox prefix of clients without credentials. */
 export const ANONYMOUS_INBOX = "_INBOX";
 
-/** The NATS user for clients without credentials. A broker lets these clients use this user's inbox only if it isolates them from each other. So messages to that inbox never reach the cluster's other brokers. */
+/**
+ * The NATS user for clients without credentials. A broker lets these clients use this user's inbox only if it
+ * isolates them from each other. So messages to that inbox never reach the cluster's other brokers.
+ */
 export const ANONYMOUS_USER = "anonymous";
 
 /**

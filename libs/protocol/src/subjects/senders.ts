@@ -1,4 +1,5 @@
-// This file identifies the sender of a request. Gateways and fan-outs share it, so that both identify a sender in the same way.
+// This file identifies the sender of a request. Gateways and fan-outs share it, so that both identify a
+// sender in the same way.
 
 import { ANONYMOUS_USER } from "./public-subjects";
 
@@ -106,7 +107,10 @@ export function hostOf(address: string): string {
   return address.includes(".") && !USER_INBOX_PATTERN.test(address) ? "nats" : address;
 }
 
-/** How many characters of an inbox's random name appear in logs and reports. NATS clients generate names of 22 characters, but 8 are enough to tell connections apart. */
+/**
+ * How many characters of an inbox's random name appear in logs and reports. NATS clients generate names of 22
+ * characters, but 8 are enough to tell connections apart.
+ */
 const SHOWN_INBOX_CHARACTERS = 8;
 
 /**

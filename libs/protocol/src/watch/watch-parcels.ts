@@ -7,7 +7,11 @@ export const WATCH_CONTROLS = new ParcelKind(encodeWatchControl);
 /** Packs watch deliveries as parcels: payloads that are encoded only when their bytes are needed. */
 export const WATCH_DELIVERIES = new ParcelKind(encodeWatchDelivery);
 
-/** The events of an unencoded watch delivery point into larger buffers, and keep them in memory. This is the limit for the extra bytes that are kept so. Encoding saves nothing below it, because a small encoded delivery keeps as much of Node's buffer pool in memory. */
+/**
+ * The events of an unencoded watch delivery point into larger buffers, and keep them in memory. This is the
+ * limit for the extra bytes that are kept so. Encoding saves nothing below it, because a small encoded
+ * delivery keeps as much of Node's buffer pool in memory.
+ */
 const RETAINED_BYTES_MAX = 64 * 1024;
 
 /**

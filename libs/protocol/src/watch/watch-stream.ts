@@ -85,8 +85,8 @@ export type WatchDeliveryMessage =
       readonly origin: WatchOrigin;
       readonly delivery: WatchDelivery;
       /**
-       * The trace contexts of the writes behind the events, passed on to applications. Set if some of the events come from writes that were sampled for
-       * tracing.
+       * The trace contexts of the writes behind the events, passed on to applications. Set if some of the
+       * events come from writes that were sampled for tracing.
        */
       readonly traces?: RevisionTraces | undefined;
     }
@@ -294,7 +294,8 @@ function commandFromWire(message: quorate.api.v1.WatchCommand.$Properties): Watc
       kind: "create",
       watcher: toWatcherNumber(create.watcher),
       spec: {
-        // The keys are copied. A view into the message's buffer would keep the whole message in memory while the watcher exists.
+        // The keys are copied. A view into the message's buffer would keep the whole message in memory while
+        // the watcher exists.
         range: {
           key: new Uint8Array(create.key ?? []),
           rangeEnd: create.rangeEnd ? new Uint8Array(create.rangeEnd) : undefined,
@@ -362,7 +363,10 @@ function itemFromWire(message: quorate.api.v1.WatchItem.$Properties): WatchItem 
   throw new DecodeError("WatchItem", "its kind is not known");
 }
 
-/** Returns `{ nextSub }`, or `{}` if it is 0. `nextSub` is the sub-revision at which a partly delivered revision continues. */
+/**
+ * Returns `{ nextSub }`, or `{}` if it is 0. `nextSub` is the sub-revision at which a partly delivered
+ * revision continues.
+ */
 function optionalNextSub({ nextSub }: { readonly nextSub?: number | null | undefined }): {
   readonly nextSub?: number;
 } {

@@ -15,7 +15,10 @@ export function isWithoutValue({ text }: StoredKey): boolean {
   return text === "";
 }
 
-/** True if the newest job with a caller-chosen id has no key in `names`. That is so if an earlier release added the job. The arguments are the chosen id's keys in `ids` and `names`. */
+/**
+ * True if the newest job with a caller-chosen id has no key in `names`. That is so if an earlier release
+ * added the job. The arguments are the chosen id's keys in `ids` and `names`.
+ */
 export function isOfUnnamedJob(idKey: StoredKey | undefined, nameKey: StoredKey | undefined): boolean {
   return idKey !== undefined && isWithoutValue(idKey) && idKey.createRevision > (nameKey?.modRevision ?? 0);
 }

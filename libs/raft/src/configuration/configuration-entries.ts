@@ -36,7 +36,10 @@ export class ConfigurationEntries {
     );
   }
 
-  /** Returns the index of the first configuration entry in the range (`after`, `to`], whether it is applied or not. `after` is the commit index. */
+  /**
+   * Returns the index of the first configuration entry in the range (`after`, `to`], whether it is applied or
+   * not. `after` is the commit index.
+   */
   firstBetween(after: LogIndex, to: LogIndex): LogIndex | undefined {
     const next = (after + 1) as LogIndex;
     if (next <= Math.min(to, this.#typesUnknownUpTo)) return next;

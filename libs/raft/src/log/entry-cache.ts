@@ -13,7 +13,10 @@ export class EntryCache {
   #firstIndex: LogIndex;
   #cachedBytes = 0;
   #evictedBytes = 0;
-  /** The chain hash (the running hash over the log) of the entry before the first cached one. It is unknown if only a part of the log was loaded at startup. */
+  /**
+   * The chain hash (the running hash over the log) of the entry before the first cached one. It is unknown if
+   * only a part of the log was loaded at startup.
+   */
   #chainHashBeforeFirst: number | undefined;
 
   constructor(first: LogIndex, chainBefore: number | undefined) {

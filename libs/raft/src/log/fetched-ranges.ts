@@ -2,7 +2,11 @@ import type { RaftEffect } from "../effect";
 import type { Entry, LogIndex, Term } from "../types";
 import { countEntriesThatFit } from "./entry-size";
 
-/** The maximum number of fetched ranges that are cached. Their readers are the applier and the replication to each follower. A reader needs at most two ranges: the newest and one older range. Dropping a range that is still needed only costs a second fetch. */
+/**
+ * The maximum number of fetched ranges that are cached. Their readers are the applier and the replication to
+ * each follower. A reader needs at most two ranges: the newest and one older range. Dropping a range that is
+ * still needed only costs a second fetch.
+ */
 const CACHED_RANGES_MAX = 16;
 
 /**

@@ -49,7 +49,9 @@ export class RaftLog {
     this.#termRuns = new TermRuns(start.compacted, start.termRuns);
     this.#fetchedRanges = new FetchedRanges(options.fetchBytesMax);
     const firstCachedIndex = start.tail[0]?.index ?? ((start.compacted.index + 1) as LogIndex);
-    invariant(firstCachedIndex > start.compacted.index, "the log begins after the compacted entry", { first: firstCachedIndex });
+    invariant(firstCachedIndex > start.compacted.index, "the log begins after the compacted entry", {
+      first: firstCachedIndex,
+    });
     invariant(start.tail.length > 0 || start.termRuns.length === 0, "a log that is not empty has a tail");
     this.#cache = new EntryCache(
       firstCachedIndex,
@@ -63,7 +65,10 @@ export class RaftLog {
       });
     }
     const commit = Math.max(start.hardState.commit, start.compacted.index) as LogIndex;
-    // Normally `applied` proves that the entries up to it are committed. That is not so if the log has lost its newest writes. A lost write may have overwritten entries, and then the old entries are back, while the state machine has applied the newer ones. So in that case only the log's own stored commit index counts.
+    // Normally `applied` proves that the entries up to it are committed. That is not so if the log has lost
+    // its newest writes. A lost write may have overwritten entries, and then the old entries are back, while
+    // the state machine has applied the newer ones. So in that case only the log's own stored commit index
+    // counts.
     const hasLostEntries = start.repairUntil !== undefined;
     this.#commitIndex = (
       hasLostEntries ? Math.min(commit, this.lastIndex) : Math.max(commit, start.applied)
@@ -102,7 +107,12 @@ export class RaftLog {
     return this.#commitIndex;
   }
 
-  /** The commit index that is reported to other members and used for applying. It passes a configuration entry only when the commit of that entry is on disk. Once a member acts on a membership change, the old voters may be gone. If the member then forgot the commit in a crash, it would still need their votes. Ordinary entries need no such care, because they remove no member. */
+  /**
+   * The commit index that is reported to other members and used for applying. It passes a configuration entry
+   * only when the commit of that entry is on disk. Once a member acts on a membership change, the old voters
+   * may be gone. If the member then forgot the commit in a crash, it would still need their votes. Ordinary
+   * entries need no such care, because they remove no member.
+   */
   get settledCommit(): LogIndex {
     const firstUnsettledIndex = this.#persistence.firstUnsettled;
     if (firstUnsettledIndex === undefined) return this.#commitIndex;

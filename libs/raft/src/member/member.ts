@@ -15,7 +15,10 @@ import { ElectionTimer } from "./election-timer";
 import { RepairMode } from "./repair";
 import { LeadershipTransfer } from "./transfer";
 
-/** A candidate that lacks a committed entry is held back for this many election timeouts. That gives the other members time to elect a better leader, which takes one or two timeouts. */
+/**
+ * A candidate that lacks a committed entry is held back for this many election timeouts. That gives the other
+ * members time to elect a better leader, which takes one or two timeouts.
+ */
 const STALE_CANDIDATE_TIMEOUTS = 10;
 
 /** The state of a member that doesn't depend on its role: identity, term, vote, log and outgoing effects. */
@@ -32,7 +35,10 @@ export class RaftMember {
   readonly witness: Witness;
   /** False while the applied state is corrupt or being replaced. The member then doesn't campaign. */
   isStateIntact: boolean;
-  /** Set while applying is paused. The shell (the I/O layer) then reads entries without applying them. This field tells how far it has read, and how many voter changes it found. See the input `apply-paused`. */
+  /**
+   * Set while applying is paused. The shell (the I/O layer) then reads entries without applying them. This
+   * field tells how far it has read, and how many voter changes it found. See the input `apply-paused`.
+   */
   readAhead: { readonly readUpTo: LogIndex; readonly changes: number } | undefined;
   /** The ticks since this member last knew a leader, or since its start. */
   leaderlessTicks = 0;
@@ -77,7 +83,8 @@ export class RaftMember {
     this.#term = start.hardState.term;
     this.#vote = start.hardState.vote;
     invariant(this.log.lastTerm <= this.#term, "the term is at least that of the last entry");
-    // Request ids start at a random number, so that they don't repeat if the member restarts within a term (see ForwardedReads).
+    // Request ids start at a random number, so that they don't repeat if the member restarts within a term
+    // (see ForwardedReads).
     this.#nextRequestId = (dependencies.prng.next() & 0xf_ffff) * 0x1_0000_0000 + dependencies.prng.next();
   }
 

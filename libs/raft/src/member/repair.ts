@@ -69,7 +69,11 @@ export class RepairMode {
     return this.#newestLostEntry === undefined || isAtLeastAsUpToDate(last, this.#newestLostEntry);
   }
 
-  /** True if it is uncertain whether a log that ends with `last` lacks committed entries. The log lacks some of the entries that this member has lost. But it reaches the applied index, so the missing entries may never have been committed. */
+  /**
+   * True if it is uncertain whether a log that ends with `last` lacks committed entries. The log lacks some
+   * of the entries that this member has lost. But it reaches the applied index, so the missing entries may
+   * never have been committed.
+   */
   isInDoubt(last: EntryId): boolean {
     return !this.permits(last) && last.index >= this.#appliedIndex;
   }

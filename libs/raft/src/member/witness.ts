@@ -33,9 +33,16 @@ const HEAD_START_ELECTION_TIMEOUTS_MAX = 2;
 export const STOPPING_ELECTION_TIMEOUTS = 10;
 /** The interval between a voter's reads of a witness object, in election timeouts. */
 const READ_INTERVAL_ELECTION_TIMEOUTS = 10;
-/** A failed witness claim is retried after this fraction of an election timeout. The interval is short, so that the leader gets several attempts. */
+/**
+ * A failed witness claim is retried after this fraction of an election timeout. The interval is short, so
+ * that the leader gets several attempts.
+ */
 const CLAIM_RETRY_ELECTION_TIMEOUTS = 0.2;
-/** A claimed witness object is renewed (replaced by an unclaimed one) once a majority of the voters has kept up with the leader for this many election timeouts. On a flapping link the wait doubles from `first` up to `max`, because each new claim would pause the writes. */
+/**
+ * A claimed witness object is renewed (replaced by an unclaimed one) once a majority of the voters has kept
+ * up with the leader for this many election timeouts. On a flapping link the wait doubles from `first` up to
+ * `max`, because each new claim would pause the writes.
+ */
 const RENEWAL_ELECTION_TIMEOUTS = { first: 5, max: 60 };
 
 /** What this member knows about a witness object of the applied configuration. Times are in ticks. */
@@ -100,14 +107,20 @@ export class Witness {
     return this.#currentTick < this.#stoppingUntilTick;
   }
 
-  /** True if this member must start a pre-vote now, even if its randomised election timeout has not expired. Members give the leader a head start for claiming the witness, and the pre-vote is due one tick before that time ends. */
+  /**
+   * True if this member must start a pre-vote now, even if its randomised election timeout has not expired.
+   * Members give the leader a head start for claiming the witness, and the pre-vote is due one tick before
+   * that time ends.
+   */
   get isClaimDue(): boolean {
     if (!this.isInUse) return false;
     const { incoming } = this.member.configuration;
     // The pre-votes are staggered: if the remaining voters are a majority, simultaneous campaigns would split
     // their votes.
     const staggerTicks = incoming.length > 2 ? incoming.indexOf(this.options.memberId) : 0;
-    return this.#currentTick - this.#leaderSeenAtTick === this.#claimDelayTicks - 1 + Math.max(0, staggerTicks);
+    return (
+      this.#currentTick - this.#leaderSeenAtTick === this.#claimDelayTicks - 1 + Math.max(0, staggerTicks)
+    );
   }
 
   /**
@@ -119,7 +132,9 @@ export class Witness {
     return timeout + Math.min(1 + this.headStartTicks, HEAD_START_ELECTION_TIMEOUTS_MAX * timeout);
   }
 
-  /** For how many ticks a majority must keep up with the leader before a claimed witness object is replaced. */
+  /**
+   * For how many ticks a majority must keep up with the leader before a claimed witness object is replaced.
+   */
   get renewalTicks(): number {
     const { first, max } = RENEWAL_ELECTION_TIMEOUTS;
     return Math.min(max, first * 2 ** (this.#recentClaims.count - 1)) * this.options.electionTimeoutTicks;
@@ -157,7 +172,8 @@ export class Witness {
   }
 
   markStopping(): void {
-    this.#stoppingUntilTick = this.#currentTick + STOPPING_ELECTION_TIMEOUTS * this.options.electionTimeoutTicks;
+    this.#stoppingUntilTick =
+      this.#currentTick + STOPPING_ELECTION_TIMEOUTS * this.options.electionTimeoutTicks;
   }
 
   /** Makes the next tick read the witness objects, because another member may just have claimed one. */

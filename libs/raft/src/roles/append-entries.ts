@@ -25,7 +25,8 @@ export function appendEntries(member: RaftMember, message: AppendMessage): Appen
     return { kind: "accepted", match: log.commit };
   }
   if (!log.contains(previous)) {
-    // Terms never fall along a log. So our entries with a term above that of `previous` can't match the leader's log, and the hint skips them.
+    // Terms never fall along a log. So our entries with a term above that of `previous` can't match the
+    // leader's log, and the hint skips them.
     const hint = log.lastWithTermAtMost(previous.index, previous.term);
     const clampedHint = hint.index >= log.commit ? hint : { term: log.termAt(log.commit), index: log.commit };
     return { kind: "rejected", previous: previous.index, hint: clampedHint };
@@ -89,7 +90,8 @@ function hasValidChain(member: RaftMember, message: AppendMessage, start: number
  */
 function assertChainMatches(member: RaftMember, index: LogIndex, chain: number): void {
   const localChainHash = member.log.chainAt(index);
-  // The same index and term with another hash means that one term had two leaders. That is possible if a member's disk was restored to an older state, so that the member voted twice.
+  // The same index and term with another hash means that one term had two leaders. That is possible if a
+  // member's disk was restored to an older state, so that the member voted twice.
   if (localChainHash !== undefined && localChainHash !== chain && index <= member.log.commit)
     throw new DivergedError(undefined, { index, own: localChainHash, received: chain });
   invariant(

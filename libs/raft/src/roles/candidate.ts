@@ -6,7 +6,10 @@ import type { RaftMember } from "../member/member";
 import { mayCountUnsureVotes, appendLogTail } from "./last-resort";
 import type { RoleBehaviour, Transitions } from "./role-behaviour";
 
-/** Granted, refused, or "unsure": the voter has lost log entries, and can't confirm that the candidate's log is complete. */
+/**
+ * Granted, refused, or "unsure": the voter has lost log entries, and can't confirm that the candidate's log
+ * is complete.
+ */
 type VoteValue = boolean | "unsure";
 
 /**
@@ -115,7 +118,10 @@ export class CandidateRole implements RoleBehaviour {
     if (this.role === "candidate" && this.#member.hardStateDurable) this.#recordVote(this.#member.id, true);
   }
 
-  /** Ends the campaign, because the votes came from the voters of the old configuration, and don't count in the new one. */
+  /**
+   * Ends the campaign, because the votes came from the voters of the old configuration, and don't count in
+   * the new one.
+   */
   reconfigured(): void {
     this.#transitions.follow(this.#member.term, undefined);
   }
@@ -146,12 +152,20 @@ export class CandidateRole implements RoleBehaviour {
     this.#tallyVotes();
   }
 
-  /** Whether a pre-candidate keeps campaigning after refusals, because the cluster has a witness. The members that refuse may be unable to lead themselves. If the candidate claims the witness, it doesn't need their votes. */
+  /**
+   * Whether a pre-candidate keeps campaigning after refusals, because the cluster has a witness. The members
+   * that refuse may be unable to lead themselves. If the candidate claims the witness, it doesn't need their
+   * votes.
+   */
   get #mayNeedWitnessClaim(): boolean {
     return this.role === "pre-candidate" && this.#member.witness.isInUse;
   }
 
-  /** Whether a pre-candidate keeps campaigning after refusals, because it may still be sent log entries that it lacks. That is so after an "unsure" vote, which comes from a voter that has lost entries and can't lead either. A slower voter may still send the entries with its response, and a follower would drop them. */
+  /**
+   * Whether a pre-candidate keeps campaigning after refusals, because it may still be sent log entries that
+   * it lacks. That is so after an "unsure" vote, which comes from a voter that has lost entries and can't
+   * lead either. A slower voter may still send the entries with its response, and a follower would drop them.
+   */
   get #mayNeedLogTail(): boolean {
     return this.role === "pre-candidate" && [...this.#votes.values()].includes("unsure");
   }

@@ -22,7 +22,10 @@ export class FollowerRole implements RoleBehaviour {
   readonly #incomingSnapshot: IncomingSnapshot;
   readonly #onCorruption: () => void;
   #leader: MemberId | undefined;
-  /** A `timeout-now` may arrive while this member can't campaign yet. It is then remembered for this many more ticks. After that, the leader has given up its leadership transfer. */
+  /**
+   * A `timeout-now` may arrive while this member can't campaign yet. It is then remembered for this many more
+   * ticks. After that, the leader has given up its leadership transfer.
+   */
   #timeoutNowTicksLeft = 0;
 
   constructor(

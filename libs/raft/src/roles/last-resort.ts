@@ -46,7 +46,9 @@ export function logTailForCandidate(member: RaftMember, last: EntryId): AppendMe
   const previousChain = log.chainAt(last.index);
   // An entry that is not in memory is fetched from the log store, ready for the candidate's next attempt.
   if (previousChain === undefined) return void log.request(last.index);
-  // Send only durable entries. The candidate needs the commit index of the last membership change before them, to know the current voters. Only for durable entries is it certain that this commit index was stored too.
+  // Send only durable entries. The candidate needs the commit index of the last membership change before
+  // them, to know the current voters. Only for durable entries is it certain that this commit index was
+  // stored too.
   const entries = log.entries((last.index + 1) as LogIndex, log.durable, options.appendBytesMax);
   if (entries === undefined) return undefined;
   const commit = log.settledCommit;
@@ -60,7 +62,9 @@ export function logTailForCandidate(member: RaftMember, last: EntryId): AppendMe
 export function appendLogTail(member: RaftMember, tail: AppendMessage): void {
   const { log, readAhead } = member;
   if (tail.previous.index !== log.lastIndex || tail.previousChain !== log.lastChain) return;
-  // While applying is paused, this member can't apply a membership change. With such a change in its log, it might never be allowed to campaign again. So it appends only the entries before the first configuration entry.
+  // While applying is paused, this member can't apply a membership change. With such a change in its log, it
+  // might never be allowed to campaign again. So it appends only the entries before the first configuration
+  // entry.
   const firstConfigurationPosition =
     readAhead === undefined ? -1 : tail.entries.findIndex(({ type }) => type === "configuration");
   appendEntries(

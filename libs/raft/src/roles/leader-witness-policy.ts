@@ -61,7 +61,11 @@ export class LeaderWitnessPolicy {
     if (witness.isStopping) this.#stoppingUntil.set(id, this.#toTicks(STOPPING_ELECTION_TIMEOUTS));
   }
 
-  /** True if the leader should append a barrier: an empty entry that shows which followers have stored the current configuration's commit. The leader does so once no change is pending, and passes the index to `barrierAppended`. */
+  /**
+   * True if the leader should append a barrier: an empty entry that shows which followers have stored the
+   * current configuration's commit. The leader does so once no change is pending, and passes the index to
+   * `barrierAppended`.
+   */
   get needsBarrier(): boolean {
     return this.#barrierIndex === undefined && !isJoint(this.dependencies.member.configuration);
   }
@@ -133,7 +137,10 @@ export class LeaderWitnessPolicy {
     this.#countTowardsRenewal();
   }
 
-  /** Claims the witness if only half of the voters keep up with the log. A leader that is stopping, or that can't store or apply entries, makes no claim. That leaves the witness to the other half. */
+  /**
+   * Claims the witness if only half of the voters keep up with the log. A leader that is stopping, or that
+   * can't store or apply entries, makes no claim. That leaves the witness to the other half.
+   */
   claimIfNeeded(): void {
     const { id, witness, readAhead } = this.dependencies.member;
     const canServe = readAhead === undefined && !witness.isStopping && this.#keepsUp(id, 1);
@@ -155,7 +162,10 @@ export class LeaderWitnessPolicy {
       : 0;
   }
 
-  /** Whether a voter responds, but its match index is still unknown, and has been so for less than an election timeout. */
+  /**
+   * Whether a voter responds, but its match index is still unknown, and has been so for less than an election
+   * timeout.
+   */
   #isAwaitingFirstMatch(voter: MemberId): boolean {
     const matchUnknownSince = this.#matchUnknownSince.get(voter) ?? this.#currentTick;
     return (

@@ -192,7 +192,12 @@ export class LeaderRole implements RoleBehaviour {
     );
     const nextIndex = (log.lastIndex + 1) as LogIndex;
     const dropRemovedPeersAtTick = this.#currentTick + options.electionTimeoutTicks;
-    this.#tracker.reconfigure(configuration, nextIndex, this.#heartbeatRounds.current, dropRemovedPeersAtTick);
+    this.#tracker.reconfigure(
+      configuration,
+      nextIndex,
+      this.#heartbeatRounds.current,
+      dropRemovedPeersAtTick,
+    );
     this.#ensureWitnessPolicy();
     this.witnessPolicy?.reconfigured();
     if (!this.#member.isVoter) return this.#resign();
@@ -272,7 +277,10 @@ export class LeaderRole implements RoleBehaviour {
 
   snapshotInstalled(): void {}
 
-  /** Tells log compaction which entries to keep: those needed by members that answered within the last election timeout. A member that is away for longer may need a snapshot. */
+  /**
+   * Tells log compaction which entries to keep: those needed by members that answered within the last
+   * election timeout. A member that is away for longer may need a snapshot.
+   */
   get logRetention(): LogRetention {
     let retention: LogRetention = { index: this.#member.log.durable, isForSnapshot: false };
     for (const peer of this.#tracker.peers.values()) {
@@ -305,7 +313,8 @@ export class LeaderRole implements RoleBehaviour {
    */
   #startSnapshot(from: MemberId): void {
     const { log } = this.#member;
-    // The peer leaves the progress state "snapshot" when it acknowledges `nextIndex` or more. No snapshot is older than the compacted index, so this `nextIndex` lets any snapshot end that state.
+    // The peer leaves the progress state "snapshot" when it acknowledges `nextIndex` or more. No snapshot is
+    // older than the compacted index, so this `nextIndex` lets any snapshot end that state.
     const nextIndex = Math.max(log.compacted.index, 1) as LogIndex;
     this.#tracker.peer(from)?.needSnapshot(this.#member.nextRequestId(), nextIndex);
   }
@@ -395,7 +404,8 @@ export class LeaderRole implements RoleBehaviour {
       this.#advanceCommit();
     } else {
       const { hint } = outcome;
-      // A hint below the compacted index can't be refined, because the terms of compacted entries are unknown. Those entries can't be sent either. So such a hint is taken as it is.
+      // A hint below the compacted index can't be refined, because the terms of compacted entries are
+      // unknown. Those entries can't be sent either. So such a hint is taken as it is.
       const isCompacted = hint.index < log.compacted.index;
       const lastPossibleMatch = isCompacted
         ? hint.index

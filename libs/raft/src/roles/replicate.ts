@@ -9,7 +9,9 @@ import type { RaftMember } from "../member/member";
  * or a probe.
  */
 export function replicate(member: RaftMember, to: MemberId, peer: Peer, round: number): void {
-  // Only learners and lagging voters are paced, that is, limited by the congestion window. The voters that have reached the commit index form the quorum that writes wait for. They aren't paced, so that a wrong bandwidth estimate can't slow writes.
+  // Only learners and lagging voters are paced, that is, limited by the congestion window. The voters that
+  // have reached the commit index form the quorum that writes wait for. They aren't paced, so that a wrong
+  // bandwidth estimate can't slow writes.
   peer.isPaced = peer.match < member.log.commit || !isVoter(member.configuration, to);
   for (;;) {
     const hasEntries = peer.ready && peer.next <= member.log.lastIndex;

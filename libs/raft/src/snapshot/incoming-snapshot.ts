@@ -47,7 +47,10 @@ export class IncomingSnapshot {
   readonly #member: RaftMember;
   readonly #applier: Applier;
   #pendingSnapshot: PendingSnapshot = NO_PENDING_SNAPSHOT;
-  /** True if the shell (the I/O layer) has asked for a snapshot because it can't apply further entries. The state is still intact: it is kept until a snapshot replaces it, and the member may still lead. */
+  /**
+   * True if the shell (the I/O layer) has asked for a snapshot because it can't apply further entries. The
+   * state is still intact: it is kept until a snapshot replaces it, and the member may still lead.
+   */
   #isRequested = false;
 
   constructor(dependencies: { readonly member: RaftMember; readonly applier: Applier }) {
@@ -61,7 +64,10 @@ export class IncomingSnapshot {
     return !this.#isOwnStateUsable && kind !== "writing" && kind !== "installing";
   }
 
-  /** Requests a snapshot from the leader, although the log is complete. Used when this member can't apply an entry. */
+  /**
+   * Requests a snapshot from the leader, although the log is complete. Used when this member can't apply an
+   * entry.
+   */
   request(): void {
     this.#isRequested = true;
   }
@@ -99,7 +105,8 @@ export class IncomingSnapshot {
       // for a newer snapshot.
       if (snapshot.index < this.#applier.applied) return undefined;
     } else if (snapshot.index < log.compacted.index) {
-      return undefined; // The log starts after the snapshot's end, so the entries in between would be missing.
+      // The log starts after the snapshot's end, so the entries in between would be missing.
+      return undefined;
     } else if (this.#member.isStateIntact && snapshot.index <= this.#applier.applied) {
       return log.commit; // the state is at least as new as the snapshot
     }

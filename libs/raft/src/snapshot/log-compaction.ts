@@ -18,7 +18,11 @@ export const NO_RETENTION: LogRetention = { index: Infinity as LogIndex, isForSn
 
 /** While a snapshot is being sent, the log may grow to this many times its normal limit. */
 const SNAPSHOT_BYTES_FACTOR = 4;
-/** The log keeps the entries that a reachable member needs, up to a total size of this fraction of the state's size. The limit grows with the state, because sending a large snapshot takes minutes. With a fixed limit, the entries written meanwhile would be compacted, and the member would need one snapshot after another. */
+/**
+ * The log keeps the entries that a reachable member needs, up to a total size of this fraction of the state's
+ * size. The limit grows with the state, because sending a large snapshot takes minutes. With a fixed limit,
+ * the entries written meanwhile would be compacted, and the member would need one snapshot after another.
+ */
 const RETAINED_FRACTION_OF_STATE = 0.5;
 
 /**
@@ -50,7 +54,12 @@ export class LogCompaction {
     );
     const compactUpToByBytes = Math.min(log.firstWithin(bytesMax) - 1, compactUpToByPeerNeeds);
     // In repair mode the applied index may be ahead of the log and of its durable part.
-    const upTo = Math.min(index, log.commit, log.durable, Math.max(compactUpToByEntryCount, compactUpToByBytes)) as LogIndex;
+    const upTo = Math.min(
+      index,
+      log.commit,
+      log.durable,
+      Math.max(compactUpToByEntryCount, compactUpToByBytes),
+    ) as LogIndex;
     if (upTo <= Math.max(this.#compactionRequestedUpTo, log.compacted.index)) return;
     this.#compactionRequestedUpTo = upTo;
     this.#member.emit({ kind: "compact", upTo, configuration });

@@ -44,7 +44,8 @@ export class CongestionWindow {
    * @param bytesInFlight The bytes in flight when the append was sent, including its own.
    */
   recordAck(bytesInFlight: number, roundTripTicks: number): void {
-    // A sample with few bytes in flight has no queueing delay, so it gives the base round-trip time. If that time is long, the link has a high latency or the disk is slow, and a smaller window wouldn't help.
+    // A sample with few bytes in flight has no queueing delay, so it gives the base round-trip time. If that
+    // time is long, the link has a high latency or the disk is slow, and a smaller window wouldn't help.
     if (bytesInFlight <= 2 * this.bytesMin || roundTripTicks < this.#baseRoundTripTicks)
       this.#baseRoundTripTicks = roundTripTicks;
     // Add one tick, because the response may have arrived just before the next tick.

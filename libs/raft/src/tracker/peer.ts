@@ -40,12 +40,19 @@ export class Peer {
   #ackedRound = 0;
   #commitSent = 0 as LogIndex;
   #resendDue = false;
-  /** The match index when the leader last resent entries early, that is, while they might still have been in transit. It limits early resends to one per match index. */
+  /**
+   * The match index when the leader last resent entries early, that is, while they might still have been in
+   * transit. It limits early resends to one per match index.
+   */
   #matchAtLastEarlyResend: LogIndex | undefined;
   /** True if appends to this member are limited by the congestion window. See `pace.ts`. */
   isPaced = false;
 
-  /** The heartbeat round that was current when this member was added. The new member has had no time to respond, so check-quorum assumes that it has acknowledged this round. Linearizable reads don't assume that. */
+  /**
+   * The heartbeat round that was current when this member was added. The new member has had no time to
+   * respond, so check-quorum assumes that it has acknowledged this round. Linearizable reads don't assume
+   * that.
+   */
   readonly assumedRound: number;
 
   constructor(limits: InflightLimits, next: LogIndex, assumedRound: number) {
@@ -191,7 +198,8 @@ export class Peer {
         if (!isUrgent || this.#matchAtLastEarlyResend === progress.match) return;
         if (previous > progress.match) this.#matchAtLastEarlyResend = progress.match;
       }
-      // Probe again only if `previous` is above the match index. If it isn't, the member has that entry by now, and the rejection is stale.
+      // Probe again only if `previous` is above the match index. If it isn't, the member has that entry by
+      // now, and the rejection is stale.
       if (previous > progress.match) this.probe();
       return;
     }

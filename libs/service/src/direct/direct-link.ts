@@ -13,7 +13,11 @@ import { hasOneReceiver, isAllowedReplySubject } from "@quorate/wire";
 /** The length of the random secrets for direct connections. */
 const SECRET_BYTES = 24;
 
-/** The hosts for a member's direct connections: the one that it listens on, and those that it advertises. They come from the member's peer URLs. A member without peer URLs uses the local address of its broker connection instead. */
+/**
+ * The hosts for a member's direct connections: the one that it listens on, and those that it advertises. They
+ * come from the member's peer URLs. A member without peer URLs uses the local address of its broker
+ * connection instead.
+ */
 export interface DirectHosts {
   readonly listen: string;
   readonly advertised: readonly string[];
@@ -46,7 +50,8 @@ export function createMemberDirectLink(
 export function directLinkAddresses(setting: string, hosts: DirectHosts | undefined): TcpChannelsOptions {
   const [, host, port] = /^(?:(.*):)?(\d+)$/.exec(setting) ?? [];
   const configuredHost = host?.replace(/^\[|\]$/g, "");
-  // The configured address may not be local, if it reaches this member through NAT or a published port. Such an address is advertised, but can't be bound.
+  // The configured address may not be local, if it reaches this member through NAT or a published port. Such
+  // an address is advertised, but can't be bound.
   const canBind =
     configuredHost !== undefined && (isWildcardAddress(configuredHost) || isOwnAddress(configuredHost));
   return {

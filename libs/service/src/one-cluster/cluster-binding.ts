@@ -114,7 +114,8 @@ export class ClusterBinding implements ClusterScope {
    */
   async watch(transport: Transport, subjects: Subjects): Promise<Disposable> {
     const { clock } = this.dependencies;
-    // The responses go to a private inbox. On the shared leader subject, `ClusterLink` would filter out the notices of other clusters, which are needed here.
+    // The responses go to a private inbox. On the shared leader subject, `ClusterLink` would filter out the
+    // notices of other clusters, which are needed here.
     const inbox = transport.openInbox(({ payload }) => this.#recordNotice(payload));
     let timer: Timer | undefined;
     await new Promise<void>((resolve) => {
@@ -189,7 +190,9 @@ export class ClusterBinding implements ClusterScope {
         (ownNotices.length === 0 || !supersedes(ownLineage, notice.lineage)),
     );
     this.#clusterHasHadLeader ||= ownNotices.some(({ hasLeader }) => hasLeader);
-    // The chosen cluster may have been created to replace an older cluster that has in fact kept running. The older cluster has then "outlived" it, and wins if no client has written to the chosen cluster. If a client has, this is a split brain, and the older cluster is about to be fenced.
+    // The chosen cluster may have been created to replace an older cluster that has in fact kept running. The
+    // older cluster has then "outlived" it, and wins if no client has written to the chosen cluster. If a
+    // client has, this is a split brain, and the older cluster is about to be fenced.
     const hasClientWrites = ownNotices.some(({ isUnused }) => !isUnused);
     const replacementCluster = commonCluster(
       withoutSuperseded(otherClusterNotices).filter(
@@ -291,7 +294,11 @@ function withoutSuperseded(members: readonly MemberNotice[]): MemberNotice[] {
   return members.filter((_, index) => !lineages.some((other) => supersedes(other, lineages[index]!)));
 }
 
-/** Returns the lineage (identity and ancestors) that the members of one cluster report. The cluster may have kept running after another one was created to replace it. The field `outlived` records that, but some members may not know it yet. So a lineage with that field is preferred. */
+/**
+ * Returns the lineage (identity and ancestors) that the members of one cluster report. The cluster may have
+ * kept running after another one was created to replace it. The field `outlived` records that, but some
+ * members may not know it yet. So a lineage with that field is preferred.
+ */
 function reportedLineage(members: readonly MemberNotice[]): Lineage | undefined {
   return (members.find(({ lineage }) => lineage.outlived !== undefined) ?? members[0])?.lineage;
 }

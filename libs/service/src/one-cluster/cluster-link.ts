@@ -25,10 +25,18 @@ export interface ClusterScope {
   onLeaderSeen?(): void;
 }
 
-/** The NATS header that names the sender's cluster: `<cluster id>[ <nonce>]`, in hexadecimal. The nonce (`mark` in a lineage) tells clusters with the same id apart. A sender that knows no cluster yet omits the header. */
+/**
+ * The NATS header that names the sender's cluster: `<cluster id>[ <nonce>]`, in hexadecimal. The nonce
+ * (`mark` in a lineage) tells clusters with the same id apart. A sender that knows no cluster yet omits the
+ * header.
+ */
 const CLUSTER_HEADER = "Quorate-History";
 const CLUSTER_HEADER_FORMAT = /^([0-9a-f]{1,16})(?: ([0-9a-f]{1,8}))?$/;
-/** The subjects whose messages carry the cluster header. Raft messages are left out, because their envelopes already name the cluster. Messages for bootstrapping a cluster or claiming an id are left out, because their senders may have no cluster yet. */
+/**
+ * The subjects whose messages carry the cluster header. Raft messages are left out, because their envelopes
+ * already name the cluster. Messages for bootstrapping a cluster or claiming an id are left out, because
+ * their senders may have no cluster yet.
+ */
 const SUBJECTS_WITH_HEADER = /^q\.[^.]+\.(?:node|watch|feed|snap|tokens|agent|ext)(?:\.|$)/;
 /** The subjects on which a service sends nothing until it has chosen its cluster. */
 const SUBJECTS_NEEDING_CLUSTER = /^q\.[^.]+\.(?:node|watch|ext)\./;
@@ -96,7 +104,8 @@ class ClusterLink extends LinkLayer implements BrokerLink {
     if (this.isNode || !LEADER_SUBJECT.test(subject)) return this.link.subscribe(subject, queue, receive);
     return this.link.subscribe(subject, queue, (message) => {
       const { lineage, leader } = tryDecode(decodeLeaderNotice, message.payload) ?? {};
-      // A message without a lineage, such as the empty request for leader notices, names no cluster. So it is passed on.
+      // A message without a lineage, such as the empty request for leader notices, names no cluster. So it is
+      // passed on.
       if (lineage === undefined) return receive(message);
       if (this.scope.isChoosing === true || !this.#acceptsCluster(lineage)) return;
       if (leader !== undefined) this.scope.onLeaderSeen?.();

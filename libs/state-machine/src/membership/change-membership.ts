@@ -35,7 +35,10 @@ const REMEMBERED_CHANGES = 64;
  * `--auto-heal-limit`. A replaced member whose record was dropped can't rejoin automatically.
  */
 const REMEMBERED_DEPARTURES = 512;
-/** How many keys of former witness objects are remembered, so that the leader can delete these objects. A few are enough, because an object is deleted within seconds, unless a voter or the witness store is down. */
+/**
+ * How many keys of former witness objects are remembered, so that the leader can delete these objects. A few
+ * are enough, because an object is deleted within seconds, unless a voter or the witness store is down.
+ */
 const REMEMBERED_WITNESS_KEYS = 4;
 
 export type MembershipResult =
@@ -152,7 +155,8 @@ function forceNewCluster(
   const survivor = findMember(membership, member.id) ?? member;
   const otherMemberIds = membership.members.filter(({ id }) => id !== survivor.id).map(({ id }) => id);
   const withoutWitnessKeys = retireWitnessKeys(membership);
-  // If the member now has another peer URL, its data may be a copy, for example for staging. A cluster made from a copy must not delete the witness objects, which the original cluster still needs.
+  // If the member now has another peer URL, its data may be a copy, for example for staging. A cluster made
+  // from a copy must not delete the witness objects, which the original cluster still needs.
   const mayBeCopy =
     survivor.peerUrls.length > 0 && !survivor.peerUrls.some((url) => member.peerUrls.includes(url));
   return {
@@ -215,7 +219,10 @@ function admitLearner(
   });
 }
 
-/** Replaces an unresponsive voter with a spare. Another learner may already be joining to replace the same voter. That learner becomes a spare, because promoting it too would enlarge the cluster. */
+/**
+ * Replaces an unresponsive voter with a spare. Another learner may already be joining to replace the same
+ * voter. That learner becomes a spare, because promoting it too would enlarge the cluster.
+ */
 function replaceVoterWithSpare(
   membership: Membership,
   { id, by, at }: Extract<HealingChange, { kind: "displace" }>,
@@ -237,7 +244,9 @@ function switchVoters(
   { interimVoter, ...membership }: Membership,
   voters: readonly MemberId[],
 ): MembershipResult {
-  // The interim voter is the member that a failover started from. It votes only until the intended voters have taken over. If this switch does nothing but demote it, only it becomes a standby. Members that have not yet rejoined after the failover can then still become voters.
+  // The interim voter is the member that a failover started from. It votes only until the intended voters
+  // have taken over. If this switch does nothing but demote it, only it becomes a standby. Members that have
+  // not yet rejoined after the failover can then still become voters.
   const onlyDemotesInterimVoter = membership.configuration.incoming.every(
     (id) => voters.includes(id) === (id !== interimVoter),
   );
@@ -292,7 +301,9 @@ function retireOutgoingWitnessKey(membership: Membership): Membership {
 /**
  * Returns the membership after a "recover" entry. The source is the member that the recovery starts from.
  *
- * A cluster with standbys keeps its member list, because the list says who will vote. Any other cluster lists only the source, so that the operator can add new members at once. The former members don't count as removed, because they may rejoin with their ids and data.
+ * A cluster with standbys keeps its member list, because the list says who will vote. Any other cluster lists
+ * only the source, so that the operator can add new members at once. The former members don't count as
+ * removed, because they may rejoin with their ids and data.
  */
 function applyRecovery(
   // A pending revision jump is dropped, because the recovery raises the revision itself.
@@ -317,7 +328,8 @@ function applyRecovery(
     source,
     shallVote,
   );
-  // If the member now has another peer URL, its data may be a copy, for example for staging. A cluster made from a copy must not delete the witness objects, which the original cluster still needs.
+  // If the member now has another peer URL, its data may be a copy, for example for staging. A cluster made
+  // from a copy must not delete the witness objects, which the original cluster still needs.
   const mayBeCopy = !listedSource.peerUrls.some((url) => source.peerUrls.includes(url));
   return {
     ...membership,

@@ -14,9 +14,13 @@ import {
 import { CLUSTER_VERSION_FIRST, rulesForVersion } from "../migrations/old-rules";
 
 /**
- * The key of the membership's row in the column family `meta`. The value is JSON, so that an operator can read it with any tool. Ids are in hex, because JSON numbers would lose digits. The effect hash covers these bytes, so every member must write the same.
+ * The key of the membership's row in the column family `meta`. The value is JSON, so that an operator can
+ * read it with any tool. Ids are in hex, because JSON numbers would lose digits. The effect hash covers these
+ * bytes, so every member must write the same.
  *
- * Format 1 is used under cluster version 1, under which every cluster is bootstrapped. It stores no version numbers. Format 3 is used only while the cluster must still skip ahead to a new revision (a revision jump). An older build would serve without that jump, and the unknown format makes it refuse the store.
+ * Format 1 is used under cluster version 1, under which every cluster is bootstrapped. It stores no version
+ * numbers. Format 3 is used only while the cluster must still skip ahead to a new revision (a revision jump).
+ * An older build would serve without that jump, and the unknown format makes it refuse the store.
  */
 const MEMBERSHIP_ROW_KEY = utf8("membership");
 const FORMAT_WITHOUT_VERSION = 1;

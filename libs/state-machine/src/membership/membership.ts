@@ -14,9 +14,16 @@ export interface ClusterMember {
   readonly clusterVersionMax?: number;
   /** From `--site`, if published. */
   readonly site?: string;
-  /** What auto-healing plans for this member: to promote it ("joining"), or to keep it as a "spare" or a "standby". It is set for learners, and for a voter that a switchover is demoting. A plain learner that an operator added has none, and auto-healing leaves it alone. */
+  /**
+   * What auto-healing plans for this member: to promote it ("joining"), or to keep it as a "spare" or a
+   * "standby". It is set for learners, and for a voter that a switchover is demoting. A plain learner that an
+   * operator added has none, and auto-healing leaves it alone.
+   */
   readonly standing?: Standing;
-  /** The id of the voter that this learner will replace. Until then, the replaced member keeps its vote. A spare with this field replaces no other voter. */
+  /**
+   * The id of the voter that this learner will replace. Until then, the replaced member keeps its vote. A
+   * spare with this field replaces no other voter.
+   */
   readonly replaces?: MemberId;
 }
 
@@ -54,7 +61,10 @@ export interface Membership {
    */
   readonly removed: readonly MemberId[];
   readonly configuration: Configuration;
-  /** The ids of the newest membership changes, oldest first. A change whose id is listed here is a retry, and has no effect. */
+  /**
+   * The ids of the newest membership changes, oldest first. A change whose id is listed here is a retry, and
+   * has no effect.
+   */
   readonly changes: readonly bigint[];
   /**
    * The most recent records of members that left or were replaced, oldest first. These records limit how
@@ -68,7 +78,10 @@ export interface Membership {
    * cancelled without losing data.
    */
   readonly isUnused?: true | undefined;
-  /** The member that a failover started from, if the members at its site are not meant to vote. It votes only temporarily, and becomes a standby once the intended voters have taken over. */
+  /**
+   * The member that a failover started from, if the members at its site are not meant to vote. It votes only
+   * temporarily, and becomes a standby once the intended voters have taken over.
+   */
   readonly interimVoter?: MemberId | undefined;
   /**
    * Set while a revision jump is pending: the cluster must skip the revisions that lost writes may have used.
@@ -149,7 +162,10 @@ export type MembershipChange =
   /** `by`, a new member or a learner, replaces the voter `id`. Finished when "leave-joint" is applied. */
   | { readonly kind: "replace"; readonly id: MemberId; readonly by: ClusterMember }
   | { readonly kind: "update"; readonly id: MemberId; readonly peerUrls: readonly string[] }
-  /** Sets the attributes that a member publishes about itself. Its `--standby` flag applies only if it is a learner for which auto-healing has no plan yet (no `standing`). */
+  /**
+   * Sets the attributes that a member publishes about itself. Its `--standby` flag applies only if it is a
+   * learner for which auto-healing has no plan yet (no `standing`).
+   */
   | (StandbyFlag & {
       readonly kind: "publish";
       readonly id: MemberId;
@@ -259,7 +275,10 @@ export function votersAt(membership: Membership, site: string): ClusterMember[] 
   return membership.members.filter((member) => member.site === site && votesWithItsSite(membership, member));
 }
 
-/** Whether a member is meant to vote while its site is the active one: it is a voter, a standby or a joining learner. */
+/**
+ * Whether a member is meant to vote while its site is the active one: it is a voter, a standby or a joining
+ * learner.
+ */
 export function votesWithItsSite(membership: Membership, member: ClusterMember): boolean {
   return !isLearner(membership, member.id) || isStandby(member) || member.standing === "joining";
 }

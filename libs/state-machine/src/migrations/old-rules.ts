@@ -13,7 +13,10 @@ import type { MemberId } from "@quorate/raft";
 /** Every cluster is bootstrapped under this version. */
 export const CLUSTER_VERSION_FIRST = 1;
 
-/** The lowest cluster version under which a leader accepts writes. Every member supports this version, so a leader raises the cluster version to it without waiting for any member. */
+/**
+ * The lowest cluster version under which a leader accepts writes. Every member supports this version, so a
+ * leader raises the cluster version to it without waiting for any member.
+ */
 export const CLUSTER_VERSION_MIN = 12;
 
 /**
@@ -78,11 +81,15 @@ export interface OldFailover {
   readonly at: number;
 }
 
-/** Returns the revision after an {@link OldFailover} entry. This deliberately duplicates `revisionAfterFailover`. That function may change, but the result for old entries must not. */
+/**
+ * Returns the revision after an {@link OldFailover} entry. This deliberately duplicates
+ * `revisionAfterFailover`. That function may change, but the result for old entries must not.
+ */
 export function revisionAfterOldFailover(revision: number, { at }: OldFailover): number {
   const lowestSafeRevision = revision + 1e9;
   const microsecondsSince2026 = (at - 1_767_225_600_000) * 1000;
-  if (microsecondsSince2026 >= lowestSafeRevision && microsecondsSince2026 <= 2 ** 51) return microsecondsSince2026;
+  if (microsecondsSince2026 >= lowestSafeRevision && microsecondsSince2026 <= 2 ** 51)
+    return microsecondsSince2026;
   return Math.min(
     lowestSafeRevision + ((((microsecondsSince2026 - lowestSafeRevision) % 1e9) + 1e9) % 1e9),
     Number.MAX_SAFE_INTEGER,

@@ -6,7 +6,11 @@ import type { Revision } from "@quorate/mvcc";
  */
 const BUCKETS_MAX = 16;
 
-/** A histogram, by revision, of the bytes that old key versions under a prefix occupy. It tells how much a compaction would free, without reading any row. So the result is the same on all members, however far each has got with deleting compacted rows. A bucket counts in full until its last revision is compacted. */
+/**
+ * A histogram, by revision, of the bytes that old key versions under a prefix occupy. It tells how much a
+ * compaction would free, without reading any row. So the result is the same on all members, however far each
+ * has got with deleting compacted rows. A bucket counts in full until its last revision is compacted.
+ */
 export class HistoryHistogram {
   /**
    * Two numbers for each bucket, oldest first. The first number is the bucket's last revision. The second is

@@ -14,7 +14,10 @@ const KUBERNETES_VALUE_PREFIXES = [
  * including a finalizer and the padding of a cipher.
  */
 export const DELETION_TIMESTAMP_BYTES = 128;
-/** The maximum number of bytes by which a Kubernetes object may grow in any other update during its deletion, such as the last status update of a pod. */
+/**
+ * The maximum number of bytes by which a Kubernetes object may grow in any other update during its deletion,
+ * such as the last status update of a pod.
+ */
 export const LAST_STATUS_BYTES = 4096;
 
 /**

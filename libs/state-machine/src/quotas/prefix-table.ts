@@ -77,7 +77,10 @@ export class PrefixTable<Value> {
     for (; index < this.#entries.length; index += 1) yield this.#entries[index]!.value;
   }
 
-  /** Finds the longest stored prefix of `binaryKey`. Every such prefix is also a prefix of the last entry that sorts at or before the key. So only that entry and its parents are searched. */
+  /**
+   * Finds the longest stored prefix of `binaryKey`. Every such prefix is also a prefix of the last entry that
+   * sorts at or before the key. So only that entry and its parents are searched.
+   */
   #longestMatch(binaryKey: string, entriesUpToKey: number): MutablePrefixEntry<Value> | undefined {
     let entry = entriesUpToKey === 0 ? undefined : this.#entries[entriesUpToKey - 1];
     while (entry !== undefined && !binaryKey.startsWith(entry.name)) entry = entry.parent;
@@ -85,8 +88,8 @@ export class PrefixTable<Value> {
   }
 
   /**
-   * Changes the parent from `oldParent` to `newParent` for the entries directly below the prefix `binaryPrefix`.
-   * These entries begin at `firstIndex`.
+   * Changes the parent from `oldParent` to `newParent` for the entries directly below the prefix
+   * `binaryPrefix`. These entries begin at `firstIndex`.
    */
   #reparentChildren(
     firstIndex: number,

@@ -33,7 +33,10 @@ export class QuotaAccount {
   bytes = 0;
   /** The number of current keys under the prefix. */
   keys = 0;
-  /** The largest size that the prefix has had, counted with the overhead per key version. Deleting all its keys at that size would create this many bytes of history. */
+  /**
+   * The largest size that the prefix has had, counted with the overhead per key version. Deleting all its
+   * keys at that size would create this many bytes of history.
+   */
   peakBytes = 0;
   /** The bytes by which the prefix has grown while it was above its byte limit. */
   overdraft = 0;
@@ -157,7 +160,11 @@ export class QuotaAccount {
     return this.history.compactRevisionToFit(historyBytes / 2);
   }
 
-  /** Whether an update of a Kubernetes object may exceed the byte limit. The overdraft is the growth beyond the limit. Half of the allowed overdraft is reserved for updates that set a deletion timestamp, so that other updates can't use it up. */
+  /**
+   * Whether an update of a Kubernetes object may exceed the byte limit. The overdraft is the growth beyond
+   * the limit. Half of the allowed overdraft is reserved for updates that set a deletion timestamp, so that
+   * other updates can't use it up.
+   */
   #mayOverdraw(bytes: number): boolean {
     const overdraftMax = (this.bytes - this.overdraft) / (bytes <= DELETION_TIMESTAMP_BYTES ? 4 : 8);
     return bytes <= LAST_STATUS_BYTES && this.overdraft + bytes <= overdraftMax;

@@ -25,7 +25,10 @@ const QUOTA_ROW_PREFIX = utf8("quota");
 const ACCOUNT_ROW_PREFIXES = { prefix: utf8("quotap"), user: utf8("quotau") };
 /** Begins the keys of the rows that record which user's quota a lease counts against. */
 const OWNER_ROW_PREFIX = utf8("quotal");
-/** The numbers in a quota's row before its history buckets: the limits, four usage counters and the bucket count. */
+/**
+ * The numbers in a quota's row before its history buckets: the limits, four usage counters and the bucket
+ * count.
+ */
 const FIXED_FIELD_COUNT = QUOTA_LIMIT_NAMES.length + 5;
 
 /** The key range of all quota rows in `meta`. */

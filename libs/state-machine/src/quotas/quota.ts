@@ -144,7 +144,10 @@ function validateLimits(limits: QuotaLimits, subject: "prefix" | "user"): string
   return undefined;
 }
 
-/** True if the quota limits a rate or the number of watchers. Such a quota is called *live*. The state machine can't enforce these limits, so the services that receive the requests do. */
+/**
+ * True if the quota limits a rate or the number of watchers. Such a quota is called *live*. The state machine
+ * can't enforce these limits, so the services that receive the requests do.
+ */
 export function isLiveQuota({ writeRate, requestRate, watchers }: QuotaLimits): boolean {
   return (writeRate ?? requestRate ?? watchers) !== undefined;
 }

@@ -21,7 +21,11 @@ import {
 import { accountKey, encodeAccount, ownerKey, storedAccounts, storedOwners } from "./quota-rows";
 import type { CheckedStore } from "./write-check";
 
-/** A new prefix quota must count the keys that exist already. Leaders do that in steps, with "count" commands. This is the number of keys per command, which takes some milliseconds. Changing it needs a new cluster version. */
+/**
+ * A new prefix quota must count the keys that exist already. Leaders do that in steps, with "count" commands.
+ * This is the number of keys per command, which takes some milliseconds. Changing it needs a new cluster
+ * version.
+ */
 export const ROWS_PER_COUNT_COMMAND = 4000;
 
 /** Scratch memory for the key and the row that are passed to a hash or a batch. */

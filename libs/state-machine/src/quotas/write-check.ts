@@ -57,7 +57,12 @@ export function checkTxnQuota(
   txn: TxnRequest,
   takenBranches: TxnPath,
 ): QuotaExceededError | undefined {
-  const { growths: growthByAccount, deletions } = computeUsageDeltas(prefixes, store.view, txn, takenBranches);
+  const { growths: growthByAccount, deletions } = computeUsageDeltas(
+    prefixes,
+    store.view,
+    txn,
+    takenBranches,
+  );
   for (const [account, growth] of growthByAccount) {
     let refusal = account.checkLimits(growth, store.compactRevision);
     if (refusal === undefined) continue;

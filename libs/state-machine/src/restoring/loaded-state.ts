@@ -12,7 +12,10 @@ import type { AppliedPosition, CommittedEntry } from "../types";
 import { hashOfVersion, type LoadingHash } from "./loading-hash";
 import type { RestoringStore } from "./restoring-store";
 
-/** A row that must be equal on all members after a migration from etcd. Members could derive different values for it from their own etcd data, so one member's row is copied to the others. */
+/**
+ * A row that must be equal on all members after a migration from etcd. Members could derive different values
+ * for it from their own etcd data, so one member's row is copied to the others.
+ */
 export interface SharedRow {
   readonly column: "meta" | "lease";
   readonly key: Uint8Array;
@@ -134,7 +137,9 @@ export class LoadedState {
     for (const { kind, main, kv, supersededRevision } of events) {
       const binaryKey = binaryString(kv.key);
       const isSupersededVersionInStore = !latestVersionHashByKey.has(binaryKey) && supersededRevision !== 0;
-      const supersededHash = isSupersededVersionInStore ? this.#hashAt(kv.key, storedRevision) : latestVersionHashByKey.get(binaryKey);
+      const supersededHash = isSupersededVersionInStore
+        ? this.#hashAt(kv.key, storedRevision)
+        : latestVersionHashByKey.get(binaryKey);
       const newHash = kind === "put" ? hashOfVersion(kv) : undefined;
       latestVersionHashByKey.set(binaryKey, newHash);
       this.#hash.recordChange(main, supersededHash, newHash);

@@ -52,7 +52,10 @@ export interface LoadingSums {
 export class LoadingHash implements LoadingSums {
   current: number;
   ended: number;
-  /** The records for the next row that `flush` writes. `main` is a revision, and `endedBefore` is the sum `ended` before that revision's changes. */
+  /**
+   * The records for the next row that `flush` writes. `main` is a revision, and `endedBefore` is the sum
+   * `ended` before that revision's changes.
+   */
   #pendingRecords: { readonly main: number; readonly endedBefore: number }[] = [];
 
   constructor({ current, ended }: LoadingSums) {

@@ -8,7 +8,10 @@ import type { ClusterMember, Membership } from "../membership/membership";
 export interface RestoreBootstrap {
   readonly clusterId: bigint;
   readonly members: readonly ClusterMember[];
-  /** The first effect hash, 32 bits. It is a digest of the restored data and the restore options. So members that were restored from different data notice it, because their effect hashes differ. */
+  /**
+   * The first effect hash, 32 bits. It is a digest of the restored data and the restore options. So members
+   * that were restored from different data notice it, because their effect hashes differ.
+   */
   readonly seed: number;
   /** Added to the revision. Everything before the new revision is compacted. 0: no change. */
   readonly bumpRevision: number;

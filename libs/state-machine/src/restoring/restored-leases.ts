@@ -4,7 +4,11 @@ import { leaseOfLatest } from "@quorate/mvcc";
 import { ALL_ATTACHMENTS, attachmentKey, encodeRecord, recordKey } from "../lease-rows";
 import { STEP_ROWS, type RestoringStore } from "./restoring-store";
 
-/** The TTL, in seconds, that a restore gives to a lease whose record is in no backup. Such a lease was granted and ended between two backups, so only its id is known, from the keys attached to it. One hour gives a client that still uses the lease time to renew it. Otherwise the lease's keys expire after that hour. */
+/**
+ * The TTL, in seconds, that a restore gives to a lease whose record is in no backup. Such a lease was granted
+ * and ended between two backups, so only its id is known, from the keys attached to it. One hour gives a
+ * client that still uses the lease time to renew it. Otherwise the lease's keys expire after that hour.
+ */
 export const RESTORED_LEASE_TTL_SECONDS = 3600;
 const ROWS_PER_WRITE_BATCH = 1000;
 

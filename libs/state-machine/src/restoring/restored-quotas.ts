@@ -24,7 +24,10 @@ export function* recountQuotas(store: RestoringStore, revision: Revision): Gener
   batch.write({ sync: false });
 }
 
-/** Stores quotas without their usage. The first leader then starts counting the keys of each prefix, as for a new quota. */
+/**
+ * Stores quotas without their usage. The first leader then starts counting the keys of each prefix, as for a
+ * new quota.
+ */
 export function storeUncountedQuotas(batch: StateBatch, quotas: readonly QuotaDefinition[]): void {
   const keyScratch = new ScratchMemory();
   const rowScratch = new ScratchMemory();

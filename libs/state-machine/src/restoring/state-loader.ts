@@ -54,11 +54,19 @@ export interface LoadedPosition {
 }
 
 export interface StateLoaderOptions {
-  /** The size limits that decide where a value is stored. Tests lower them, because their values are small. Default: {@link LOADED_LAYOUT}. */
+  /**
+   * The size limits that decide where a value is stored. Tests lower them, because their values are small.
+   * Default: {@link LOADED_LAYOUT}.
+   */
   readonly layout?: ValueLayout;
 }
 
-/** The storage format version of a store that was loaded from etcd. The store keeps this version until its first entry is applied. All members that take over from an etcd cluster must use the same format. A member may have loaded part of etcd's data ahead of the takeover, and the loading then continues in the layout of that data. So changing this format needs a new `FORMATS.prepared`. */
+/**
+ * The storage format version of a store that was loaded from etcd. The store keeps this version until its
+ * first entry is applied. All members that take over from an etcd cluster must use the same format. A member
+ * may have loaded part of etcd's data ahead of the takeover, and the loading then continues in the layout of
+ * that data. So changing this format needs a new `FORMATS.prepared`.
+ */
 const LOADED_FORMAT = 3;
 /** The size limits that decide where the values of a store that is loaded from etcd are stored. */
 const LOADED_LAYOUT: ValueLayout = { inlineBytesMax: 1024, updatedInlineBytesMax: 1024, linksValues: false };
@@ -126,7 +134,10 @@ export class StateLoader<Progress> {
     return this.#progress;
   }
 
-  /** A checksum of the loaded keys: the sum of `hashOfVersion` over the current version of each key, modulo 2^32. */
+  /**
+   * A checksum of the loaded keys: the sum of `hashOfVersion` over the current version of each key, modulo
+   * 2^32.
+   */
   get currentSum(): number {
     return this.#hash.current;
   }
@@ -152,7 +163,12 @@ export class StateLoader<Progress> {
         supersededVersion && hashOfVersion(supersededVersion),
         createdVersion && hashOfVersion(createdVersion),
       );
-      this.#moveToLease(batch, kv.key, supersededVersion?.lease ?? NO_LEASE, createdVersion?.lease ?? NO_LEASE);
+      this.#moveToLease(
+        batch,
+        kv.key,
+        supersededVersion?.lease ?? NO_LEASE,
+        createdVersion?.lease ?? NO_LEASE,
+      );
     }
     this.#storedBytes += session.flush();
     this.#hash.flush(batch);
@@ -228,7 +244,10 @@ export class StateLoader<Progress> {
     return storedLeaseKeys(this.#store, id);
   }
 
-  /** Ends the loading. The caller must then call `seal` or `adopt` on the result. If the process crashes before that, the store must be deleted. */
+  /**
+   * Ends the loading. The caller must then call `seal` or `adopt` on the result. If the process crashes
+   * before that, the store must be deleted.
+   */
   finish({ position, membership, leases, alarms, auth, quotas = [] }: LoadedPosition): LoadedState {
     const batch = this.#store.batch();
     batch.del("meta", LOADING_ROW_KEY);
@@ -253,7 +272,9 @@ export class StateLoader<Progress> {
   }
 
   /**
-   * Handles gaps that a compaction has left in etcd's history. If a put doesn't directly follow the known version of its key, the known version was superseded within a gap. Reads at revisions before the put must not return that stale version. So it is removed here, as etcd has removed it.
+   * Handles gaps that a compaction has left in etcd's history. If a put doesn't directly follow the known
+   * version of its key, the known version was superseded within a gap. Reads at revisions before the put must
+   * not return that stale version. So it is removed here, as etcd has removed it.
    *
    * @returns The changes, without those that precede a gap in the history of their key.
    */
@@ -283,7 +304,10 @@ export class StateLoader<Progress> {
     this.#storedBytes += attachmentCountDelta * (ATTACHMENT_BYTES + key.length);
   }
 
-  /** Detaches the keys whose lease doesn't exist. As in etcd, such a key never expires. The scan goes over the attachments (the rows that link a key to its lease), and seeks past those of existing leases. */
+  /**
+   * Detaches the keys whose lease doesn't exist. As in etcd, such a key never expires. The scan goes over the
+   * attachments (the rows that link a key to its lease), and seeks past those of existing leases.
+   */
   #detachKeysOfMissingLeases(batch: StateBatch, existingLeaseIds: ReadonlySet<LeaseId>): void {
     using rows = this.#store.scan("lease", ALL_ATTACHMENTS.from, ALL_ATTACHMENTS.to, { keysOnly: true });
     for (let row = rows.next(); row !== undefined; row = rows.next()) {

@@ -36,7 +36,10 @@ import { repairLeases } from "./restored-leases";
 import { recountQuotas } from "./restored-quotas";
 import { STEP_ROWS, type RestoredRows, type RestoringStore } from "./restoring-store";
 
-/** The maximum number and total size of the changes that are replayed together. That many take some milliseconds. A transaction is never split, so it may exceed these limits. */
+/**
+ * The maximum number and total size of the changes that are replayed together. That many take some
+ * milliseconds. A transaction is never split, so it may exceed these limits.
+ */
 const REPLAY_LIMITS = { changes: 2000, bytes: 4 * 1024 * 1024 };
 
 /** The columns that `finish` rewrites. Their size can be counted only after that. */
@@ -164,9 +167,12 @@ export class StateRestorer {
   }
 
   /**
-   * Repairs the leases and finishes the compaction. If the state is for a new cluster, it also stores the cluster id and members that `bootstrap` describes. The generator yields between steps, so that a backup agent can continue its backups while it verifies one.
+   * Repairs the leases and finishes the compaction. If the state is for a new cluster, it also stores the
+   * cluster id and members that `bootstrap` describes. The generator yields between steps, so that a backup
+   * agent can continue its backups while it verifies one.
    *
-   * @param compactionWork The work of one compaction step, in rows. Each step reads more than it needs, so a compaction in large steps takes a third of the time.
+   * @param compactionWork The work of one compaction step, in rows. Each step reads more than it needs, so a
+   *   compaction in large steps takes a third of the time.
    * @returns The applied position of the restored state.
    * @throws {RestoreError} The backups don't lead to the requested revision.
    */
@@ -271,7 +277,8 @@ export class StateRestorer {
   }
 
   #addChanges(key: Uint8Array, row: Uint8Array): void {
-    // The row is copied, because it points into a chunk of the backup, and the events would keep that whole chunk in memory.
+    // The row is copied, because it points into a chunk of the backup, and the events would keep that whole
+    // chunk in memory.
     for (const event of decodeEventRow(key, copyBytes(row))) {
       if (event.main <= this.#backupStartRevision || event.main > this.#targetRevision) continue;
       const isBufferFull =

@@ -60,7 +60,16 @@ export function compiledEngine(architecture: Architecture, crossTools?: CrossToo
   // and then use the result.
   if (!runSuccessfully("flock", "--nonblock", "lock", "true"))
     process.stderr.write("Waiting for another process that compiles it.\n");
-  if (!runSuccessfully(...EXIT_WITH_PARENT, "flock", "--no-fork", "lock", ...makeCommand, `--jobs=${parallelJobCount}`))
+  if (
+    !runSuccessfully(
+      ...EXIT_WITH_PARENT,
+      "flock",
+      "--no-fork",
+      "lock",
+      ...makeCommand,
+      `--jobs=${parallelJobCount}`,
+    )
+  )
     throw new Error(
       `RocksDB's compilation in ${directory} failed, for the reason above. The next start goes on from there`,
     );
@@ -93,7 +102,10 @@ function prepareDirectory(
   renameSync(temporaryPath, join(directory, "Makefile"));
 }
 
-/** Returns the name and version of the Linux distribution. They are part of the build's cache key, because a home directory or a CI cache may be shared with an older system. */
+/**
+ * Returns the name and version of the Linux distribution. They are part of the build's cache key, because a
+ * home directory or a CI cache may be shared with an older system.
+ */
 function systemRelease(): string {
   const text = existsSync("/etc/os-release") ? readFileSync("/etc/os-release", "utf8") : "";
   return text.match(/^(?:VERSION_)?ID=.*/gm)?.join() ?? "";

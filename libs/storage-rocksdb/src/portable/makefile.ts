@@ -37,7 +37,10 @@ const INCLUDES = [
   "napi-macros",
   "node-api-headers/include",
 ];
-/** Matches the directories whose source files are not compiled. The exception is `snapshot_checker`, the only file in them that the binding needs. */
+/**
+ * Matches the directories whose source files are not compiled. The exception is `snapshot_checker`, the only
+ * file in them that the binding needs.
+ */
 const UNUSED_SOURCES =
   /\/(?:port\/win|test_util|utilities\/(?:backup|blob_db|checkpoint|persistent_cache|transactions|ttl))\/(?!snapshot_checker)/;
 /**

@@ -2,7 +2,11 @@
 import { readdirSync, readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 
-/** Some file descriptors are held in reserve. A new connection is accepted only if it leaves a fraction of that reserve free, and this table gives the fraction for each kind of connection. At least half of the reserve always remains for the store, and for starting a broker. */
+/**
+ * Some file descriptors are held in reserve. A new connection is accepted only if it leaves a fraction of
+ * that reserve free, and this table gives the fraction for each kind of connection. At least half of the
+ * reserve always remains for the store, and for starting a broker.
+ */
 const RESERVE_FRACTION_TO_LEAVE_FREE = { client: 1, refusal: 0.85, monitoring: 0.7, member: 0.5 } as const;
 /** How many file descriptors are held in reserve: a fraction of the process's limit, but at least `min`. */
 const DESCRIPTOR_RESERVE = { fraction: 0.2, min: 40 };
@@ -62,13 +66,17 @@ export class FileDescriptorBudget {
   /**
    * Admits a connection if enough file descriptors are free, and counts the connection until it is closed.
    *
-   * @param descriptorCount How many descriptors the connection uses: 2 if it is proxied through a second connection.
+   * @param descriptorCount How many descriptors the connection uses: 2 if it is proxied through a second
+   *   connection.
    * @returns False if the connection is refused. The caller must then close it.
    */
   admit(socket: Pick<Socket, "once">, kind: ConnectionKind, descriptorCount = 1): boolean {
     this.#recountIfStale();
     const descriptorLimit = this.#openFilesMax ?? Infinity;
-    const reservedDescriptors = Math.max(DESCRIPTOR_RESERVE.min, (this.#openFilesMax ?? 0) * DESCRIPTOR_RESERVE.fraction);
+    const reservedDescriptors = Math.max(
+      DESCRIPTOR_RESERVE.min,
+      (this.#openFilesMax ?? 0) * DESCRIPTOR_RESERVE.fraction,
+    );
     if (
       this.#otherFileCount + this.#connectionFileCount + descriptorCount >
       descriptorLimit - reservedDescriptors * RESERVE_FRACTION_TO_LEAVE_FREE[kind]

@@ -15,7 +15,10 @@ const ABSENT_KEY = "quorate/testcontainers/ready";
 
 type MemberState = "running" | "killed" | "paused" | "partitioned";
 
-/** The error message for a call that isn't allowed in a member's current state, by state. Each message names the method that ends the state. */
+/**
+ * The error message for a call that isn't allowed in a member's current state, by state. Each message names
+ * the method that ends the state.
+ */
 const STATE_MESSAGES = {
   running: "runs without a failure",
   killed: "is killed: call startMember first",
@@ -215,10 +218,14 @@ export class ClusterControls implements TestServices {
     return affectedMembers;
   }
 
-  /** Waits until these members serve and the client can write. Returns at once if the running members are too few for a quorum. */
+  /**
+   * Waits until these members serve and the client can write. Returns at once if the running members are too
+   * few for a quorum.
+   */
   async #untilServing(members: readonly ControlledMember[]): Promise<void> {
     if (!isMajority(this.#membersWithHealthy("raft-node").length, this.fields.members.length)) return;
-    const excludedReadinessCheck = this.#membersWithHealthy("watch-fanout").length === 0 ? "watch" : undefined;
+    const excludedReadinessCheck =
+      this.#membersWithHealthy("watch-fanout").length === 0 ? "watch" : undefined;
     for (const { name, clientEndpoint, services } of members) {
       if (this.#memberStates.get(name) !== "running") continue;
       for (const { kind, url } of services?.connected ?? [{ kind: "member", url: clientEndpoint }])

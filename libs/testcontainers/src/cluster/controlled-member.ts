@@ -29,7 +29,10 @@ export interface ControlledProcess extends Pick<ControlledMember, "kill" | "star
   stop(): Promise<void>;
 }
 
-/** A member that consists of a broker and other processes. A fault that is injected into the whole member doesn't affect the services that `stopService` has stopped. */
+/**
+ * A member that consists of a broker and other processes. A fault that is injected into the whole member
+ * doesn't affect the services that `stopService` has stopped.
+ */
 export class ProcessGroup implements ControlledMember {
   readonly clientEndpoint: string;
   readonly natsUrl: string;

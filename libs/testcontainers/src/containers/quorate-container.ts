@@ -47,7 +47,10 @@ interface ContainerPlan {
   /** The host name of each member's broker in the Docker network, by member name. */
   readonly hosts: ReadonlyMap<string, string>;
   readonly network: string | undefined;
-  /** Ports on the host. `clients` is the member's port for etcd clients, and `nats` its port for NATS. `pages` is the port for this container's health endpoints. */
+  /**
+   * Ports on the host. `clients` is the member's port for etcd clients, and `nats` its port for NATS. `pages`
+   * is the port for this container's health endpoints.
+   */
   readonly ports: { readonly clients: number; readonly nats: number; readonly pages: number };
 }
 
@@ -156,7 +159,12 @@ export class QuorateContainer extends GenericContainer {
         end: async () => reservedPorts[Symbol.dispose](), // StartedQuorateContainer stops the containers
       });
       const [firstContainer, ...otherContainers] = startedContainers;
-      return new StartedQuorateContainer([firstContainer!, ...otherContainers], controls, createdNetwork, plans);
+      return new StartedQuorateContainer(
+        [firstContainer!, ...otherContainers],
+        controls,
+        createdNetwork,
+        plans,
+      );
     } catch (error) {
       await Promise.all(startedContainers.map((container) => container.stop()));
       await createdNetwork?.stop();

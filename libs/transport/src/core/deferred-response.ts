@@ -18,7 +18,10 @@ import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../
  */
 const DEFERRED_ANNOUNCEMENT = /^held (\d{1,12})$/;
 
-/** Limits how many parts of a deferred response are requested at once, and sets the shortest timeout for a part. */
+/**
+ * Limits how many parts of a deferred response are requested at once, and sets the shortest timeout for a
+ * part.
+ */
 const TRANSFER_WINDOW_OPTIONS = { windowMax: WINDOW_PARTS, timeoutMsMin: 5000 };
 /** How often a part is requested before the requester gives up. */
 const PART_ATTEMPTS_MAX = 4;
@@ -61,7 +64,10 @@ export function splitIntoParts(payload: ByteSource, partBytes: number): Deferred
 export class ResponsePartServer {
   #expiryTimer: Timer | undefined;
 
-  /** @param forget Discards the response. Called once, when no part has been requested for `IDLE_RESPONSE_TIMEOUT_MS`. */
+  /**
+   * @param forget Discards the response. Called once, when no part has been requested for
+   *   `IDLE_RESPONSE_TIMEOUT_MS`.
+   */
   constructor(
     private readonly options: {
       readonly parts: DeferredParts;

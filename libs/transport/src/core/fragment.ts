@@ -31,7 +31,11 @@ export function isEcho(headers: Headers | undefined): boolean {
  */
 export const ACCEPT_HEADER = "Quorate-Fragment-Accept";
 
-/** A header on the response to the first part of a fragmented request. It tells the sender that the request came from another NATS account, through a service import. In that case the broker replaces the reply subject. */
+/**
+ * A header on the response to the first part of a fragmented request. It tells the sender that the request
+ * came from another NATS account, through a service import. In that case the broker replaces the reply
+ * subject.
+ */
 export const IMPORTED_HEADER = "Quorate-Imported";
 
 /**

@@ -1,11 +1,17 @@
 /**
- * Lets a client address one particular instance of a service. For this, the instance gets private subjects ("instance subjects") besides the subjects of its queue group. `InstanceChoice` is the client's side.
+ * Lets a client address one particular instance of a service. For this, the instance gets private subjects
+ * ("instance subjects") besides the subjects of its queue group. `InstanceChoice` is the client's side.
  *
- * A plain subject with the instance's id in it would need new permissions and imports in users' brokers. It would also bypass a broker rule that forbids a user to call a certain method. So an instance subject lies in the instance's inbox. Every application may already publish there, to send the parts of a large request.
+ * A plain subject with the instance's id in it would need new permissions and imports in users' brokers. It
+ * would also bypass a broker rule that forbids a user to call a certain method. So an instance subject lies
+ * in the instance's inbox. Every application may already publish there, to send the parts of a large request.
  *
- * Each instance subject stands for one subject of the queue group, and ends with a secret. To learn the secret, a client must send a probe request to that group subject. So the broker's permissions still decide who may call what. Secrets expire, so that a revoked permission also ends access to the instance subject.
+ * Each instance subject stands for one subject of the queue group, and ends with a secret. To learn the
+ * secret, a client must send a probe request to that group subject. So the broker's permissions still decide
+ * who may call what. Secrets expire, so that a revoked permission also ends access to the instance subject.
  *
- * Other users may be able to read the probe's response, as with NATS's usual inbox `_INBOX`. So a probe carries a random mask, which only the service sees. The response contains the secret XORed with that mask.
+ * Other users may be able to read the probe's response, as with NATS's usual inbox `_INBOX`. So a probe
+ * carries a random mask, which only the service sees. The response contains the secret XORed with that mask.
  */
 import { randomBytes } from "node:crypto";
 import { EMPTY_BYTES, type Clock, type Instant } from "@quorate/base";
@@ -13,7 +19,11 @@ import type { BrokerLink, LinkMessage, LinkReceiver } from "../broker-link";
 import type { Headers, InstanceOptions, InstanceState, Subscription } from "../transport";
 import { acceptHeaders, ECHO_HEADERS, ECHO_ID, isEcho } from "./fragment";
 
-/** The header with which a service instance responds to a client's probe. The value has the instance's state, its private subject, and a number that changes when the instance reconnects. The value is {@link GONE} if the private subject is no longer valid. */
+/**
+ * The header with which a service instance responds to a client's probe. The value has the instance's state,
+ * its private subject, and a number that changes when the instance reconnects. The value is {@link GONE} if
+ * the private subject is no longer valid.
+ */
 export const INSTANCE_HEADER = "Quorate-Instance";
 /**
  * The value of the instance header if a service instance's private subject has expired, or the service has
@@ -21,7 +31,10 @@ export const INSTANCE_HEADER = "Quorate-Instance";
  */
 export const GONE = "gone";
 
-/** The header in which a client's probe carries a random mask. The response XORs the secret of the private subject with this mask, to hide it from other users. */
+/**
+ * The header in which a client's probe carries a random mask. The response XORs the secret of the private
+ * subject with this mask, to hide it from other users.
+ */
 const MASK_HEADER = "Quorate-Instance-Mask";
 const SECRET_BYTES = 12;
 /** A secret or a mask, in hexadecimal, at the end of a text. */
@@ -31,9 +44,15 @@ const TRAILING_SECRET = /[0-9a-f]{24}$/;
  * valid for twice this time.
  */
 const SUBJECT_RENEWAL_MS = 10_000;
-/** How many reply subjects are remembered, to detect requests that the broker delivers twice. A duplicate follows its original within milliseconds. */
+/**
+ * How many reply subjects are remembered, to detect requests that the broker delivers twice. A duplicate
+ * follows its original within milliseconds.
+ */
 const REMEMBERED_REPLY_SUBJECTS = 4096;
-/** An instance's private subject contains the subject of its queue group, with each dot replaced by this character. The broker's permissions allow only one subject token in that place. */
+/**
+ * An instance's private subject contains the subject of its queue group, with each dot replaced by this
+ * character. The broker's permissions allow only one subject token in that place.
+ */
 const DOT_SUBSTITUTE = "~";
 const INSTANCE_SUBJECT = /\.s\.([^.]+)~[0-9a-f]+$/;
 
@@ -103,7 +122,10 @@ function toggleMask(subject: string, mask: string): string {
 interface ServiceRegistration {
   readonly options: InstanceOptions;
   readonly receive: LinkReceiver;
-  /** For each subject of the queue group, the tokens of its two most recently issued instance subjects, newest first. A token is the part of an instance subject after the inbox prefix. */
+  /**
+   * For each subject of the queue group, the tokens of its two most recently issued instance subjects, newest
+   * first. A token is the part of an instance subject after the inbox prefix.
+   */
   readonly tokens: Map<string, readonly string[]>;
 }
 
@@ -112,7 +134,10 @@ interface IssuedSubject {
   readonly registration: ServiceRegistration;
   readonly groupSubject: string;
   readonly issuedAt: Instant;
-  /** The number of the broker connection on which the subject was issued. The number rises with each disconnect. */
+  /**
+   * The number of the broker connection on which the subject was issued. The number rises with each
+   * disconnect.
+   */
   readonly connection: number;
 }
 
@@ -165,7 +190,12 @@ export class InstanceSubjects {
     };
   }
 
-  /** Called when the connection to the broker breaks. Requests and responses may be lost with the connection, and their clients would wait until their timeouts. To warn these clients, probes of the subjects issued so far get the response "unready". Subjects that are issued later look to a client like those of another instance. */
+  /**
+   * Called when the connection to the broker breaks. Requests and responses may be lost with the connection,
+   * and their clients would wait until their timeouts. To warn these clients, probes of the subjects issued
+   * so far get the response "unready". Subjects that are issued later look to a client like those of another
+   * instance.
+   */
   disconnected(): void {
     this.#connectionNumber += 1;
   }
@@ -214,7 +244,10 @@ export class InstanceSubjects {
     this.#recentReplySubjects.add(reply);
   }
 
-  /** Returns the token (the part after the inbox prefix) of the private subject to give to a client. Issues a new subject if the newest is too old, or belongs to an earlier connection. */
+  /**
+   * Returns the token (the part after the inbox prefix) of the private subject to give to a client. Issues a
+   * new subject if the newest is too old, or belongs to an earlier connection.
+   */
   #currentToken(registration: ServiceRegistration, groupSubject: string): string {
     const now = this.clock.now();
     const [newestToken, olderToken] = registration.tokens.get(groupSubject) ?? [];
@@ -224,7 +257,12 @@ export class InstanceSubjects {
       return newestToken!;
     const token = `s.${groupSubject.replaceAll(".", DOT_SUBSTITUTE)}${DOT_SUBSTITUTE}${newSecret()}`;
     if (olderToken !== undefined) this.#issuedSubjects.delete(olderToken);
-    this.#issuedSubjects.set(token, { registration, groupSubject, issuedAt: now, connection: connectionNumber });
+    this.#issuedSubjects.set(token, {
+      registration,
+      groupSubject,
+      issuedAt: now,
+      connection: connectionNumber,
+    });
     registration.tokens.set(groupSubject, newestToken === undefined ? [token] : [token, newestToken]);
     return token;
   }

@@ -26,7 +26,10 @@ export const WINDOW_BYTES = 1024 * 1024;
 export const RECEIVER_WAIT_MS_MAX = 2000;
 const RECEIVER_POLL_INTERVAL_MS = 2;
 
-/** An iterator that sends a response piece by piece. Each `next()` sends one NATS message, and yields its size in bytes. */
+/**
+ * An iterator that sends a response piece by piece. Each `next()` sends one NATS message, and yields its size
+ * in bytes.
+ */
 export type SendSteps = Iterator<number, void>;
 
 interface PacedResponse {

@@ -8,7 +8,10 @@ export interface ReassemblerOptions {
   readonly timeoutMs: number;
   /** Larger messages are refused. The sender knows this limit too. */
   readonly messageBytesMax: number;
-  /** The memory limit for all incomplete messages together. When it is exceeded, the reassembler finds the sender that uses the most memory, and drops that sender's oldest message. */
+  /**
+   * The memory limit for all incomplete messages together. When it is exceeded, the reassembler finds the
+   * sender that uses the most memory, and drops that sender's oldest message.
+   */
   readonly bytesMax: number;
 }
 
@@ -217,7 +220,8 @@ export class Reassembler {
 
   #oldestOfLargestSender(): IncompleteMessage {
     let largestSender: SenderState | undefined;
-    for (const sender of this.#sendersById.values()) if (sender.bytes > (largestSender?.bytes ?? 0)) largestSender = sender;
+    for (const sender of this.#sendersById.values())
+      if (sender.bytes > (largestSender?.bytes ?? 0)) largestSender = sender;
     return largestSender!.incomplete.values().next().value!;
   }
 

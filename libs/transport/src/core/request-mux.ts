@@ -155,7 +155,9 @@ export class RequestMux {
       return this.#finishWithResponse(request, message, undefined);
     if (message.payload.length === 0 && message.noResponders)
       return this.#finish(request, { kind: "no-responders" });
-    // An accept header asks for the remaining parts of a fragmented request. The exception is an echo request (`ECHO_HEADERS`), which only tests the connection. It has no remaining parts, and the accept message is its response.
+    // An accept header asks for the remaining parts of a fragmented request. The exception is an echo request
+    // (`ECHO_HEADERS`), which only tests the connection. It has no remaining parts, and the accept message is
+    // its response.
     if (headers?.[ACCEPT_HEADER] !== undefined && request.remainingParts.length > 0)
       return this.#sendRemainingParts(request, headers[ACCEPT_HEADER], message.reply);
     const fragmentHeader = headers?.[FRAGMENT_HEADER];

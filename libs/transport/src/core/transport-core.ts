@@ -50,7 +50,11 @@ export interface TransportCoreOptions {
   readonly requestMemoryBudget?: RequestMemoryBudget | undefined;
   /** The maximum number of unanswered requests. Further ones end as "not-sent". Default 65,536. */
   readonly requestsMax?: number;
-  /** Decides whether this client may send its response to `reply`, for a request that arrived on `subject`. If not, the request is dropped. This stops a sender from making this client publish to a subject on which the sender itself may not publish. Default: all reply subjects are accepted. */
+  /**
+   * Decides whether this client may send its response to `reply`, for a request that arrived on `subject`. If
+   * not, the request is dropped. This stops a sender from making this client publish to a subject on which
+   * the sender itself may not publish. Default: all reply subjects are accepted.
+   */
   readonly acceptsReply?: (reply: string, subject: string) => boolean;
 }
 
@@ -62,7 +66,10 @@ export interface TransportCoreDependencies {
 
 export const DEFAULT_FRAGMENT_BYTES = 512 * 1024;
 
-/** The default size limit of a message. It equals a broker's default `max_pending`: the broker disconnects a client that has more unread data than this. */
+/**
+ * The default size limit of a message. It equals a broker's default `max_pending`: the broker disconnects a
+ * client that has more unread data than this.
+ */
 export const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
@@ -72,9 +79,14 @@ export const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 const ENDED_STREAMS_MAX = 2;
 
 /**
- * Implements {@link Transport} on any {@link BrokerLink}, so that requests, fragmentation and connection status work the same with all brokers.
+ * Implements {@link Transport} on any {@link BrokerLink}, so that requests, fragmentation and connection
+ * status work the same with all brokers.
  *
- * One private subscription, `<inbox>.*.*`, receives all messages that are addressed to this client alone. The subject's last two tokens are called its *scope*. The scope `r.<n>` is for the response to a request, and `i.<n>` for an inbox from `openInbox`. The scope `s.<n>` is for the later parts of a large message, and for the private subjects of a service instance. The letters differ so that a broker can allow applications to publish only to `s.<n>`.
+ * One private subscription, `<inbox>.*.*`, receives all messages that are addressed to this client alone. The
+ * subject's last two tokens are called its *scope*. The scope `r.<n>` is for the response to a request, and
+ * `i.<n>` for an inbox from `openInbox`. The scope `s.<n>` is for the later parts of a large message, and for
+ * the private subjects of a service instance. The letters differ so that a broker can allow applications to
+ * publish only to `s.<n>`.
  */
 export class TransportCore implements Transport {
   readonly #link: BrokerLink;
@@ -84,7 +96,9 @@ export class TransportCore implements Transport {
   readonly #requestMemoryBudget: RequestMemoryBudget | undefined;
   readonly #requestMux: RequestMux;
   readonly #pacedResponses: PacedResponses;
-  /** The keys in `#receiversByInboxSuffix` of the response streams that finished most recently, oldest first. */
+  /**
+   * The keys in `#receiversByInboxSuffix` of the response streams that finished most recently, oldest first.
+   */
   readonly #endedStreamSuffixes: string[] = [];
   readonly #receiversByInboxSuffix = new Map<string, Pick<SubscriptionReceiver, "receive" | "close">>();
   readonly #instanceSubjects: InstanceSubjects;
@@ -212,7 +226,11 @@ export class TransportCore implements Transport {
       if (this.#endedStreamSuffixes.length > ENDED_STREAMS_MAX)
         this.#removeReceiver(this.#endedStreamSuffixes.shift()!);
     });
-    return this.#announceDeferredResponse(subject, { scope: inboxSuffix, parts, bytes: stream.length }, options);
+    return this.#announceDeferredResponse(
+      subject,
+      { scope: inboxSuffix, parts, bytes: stream.length },
+      options,
+    );
   }
 
   #publishDeferred(subject: string, payload: ByteSource, options: PublishOptions | undefined): boolean {
@@ -313,7 +331,8 @@ export class TransportCore implements Transport {
     linkService = await this.#link.serve({ ...definition, endpoints, acceptsReply: this.#acceptsReply });
     return {
       stop: async () => {
-        await linkService?.stop(); // the handlers stay open until here, to handle the messages that have already arrived
+        // The handlers stay open until here, to handle the messages that have already arrived.
+        await linkService?.stop();
         for (const close of closeCallbacks) close();
       },
     };
@@ -408,7 +427,10 @@ export class TransportCore implements Transport {
     };
   }
 
-  /** Registers a receiver under a new subject in this client's inbox. `suffixLetter` is "s" for a subscription, or "i" for an inbox from `openInbox`. */
+  /**
+   * Registers a receiver under a new subject in this client's inbox. `suffixLetter` is "s" for a
+   * subscription, or "i" for an inbox from `openInbox`.
+   */
   #addReceiver(
     handler: (message: InboundMessage) => void,
     suffixLetter: "s" | "i" = "s",
@@ -427,13 +449,18 @@ export class TransportCore implements Transport {
       this.#link,
       this.#reassembler,
     );
-    // Any application may publish to the inbox subjects `s.<n>`. So these accept only the later parts of a fragmented request. Accepting a complete message would bypass the broker's permissions for the subscription's subject.
+    // Any application may publish to the inbox subjects `s.<n>`. So these accept only the later parts of a
+    // fragmented request. Accepting a complete message would bypass the broker's permissions for the
+    // subscription's subject.
     const receive = suffixLetter === "i" ? receiver.receive : receiver.receiveFurtherPart;
     this.#receiversByInboxSuffix.set(inboxSuffix, { receive, close: () => receiver.close() });
     return { scope: inboxSuffix, receiver };
   }
 
-  /** Returns the last two tokens of a new subject in this client's inbox, such as `s.1f`. The letter is "i" for an inbox from `openInbox`, and "s" for all other receivers. */
+  /**
+   * Returns the last two tokens of a new subject in this client's inbox, such as `s.1f`. The letter is "i"
+   * for an inbox from `openInbox`, and "s" for all other receivers.
+   */
   #nextInboxSuffix(suffixLetter: "s" | "i"): string {
     this.#scopeCount += 1;
     return `${suffixLetter}.${(this.#scopeCount - 1).toString(36)}`;

@@ -49,7 +49,11 @@ const OFFER_SUFFIX = "r.DIRECT";
  * parts.
  */
 const UNFRAGMENTED_BYTES_MAX = 4 * 1024 * 1024;
-/** The suffix of the inbox subject on which challenges arrive. A challenge is a secret that this client must return, to prove that it owns its inbox. The suffix begins with `s.`, because the broker lets every service publish to such subjects in any inbox, even in a raft-node's. */
+/**
+ * The suffix of the inbox subject on which challenges arrive. A challenge is a secret that this client must
+ * return, to prove that it owns its inbox. The suffix begins with `s.`, because the broker lets every service
+ * publish to such subjects in any inbox, even in a raft-node's.
+ */
 const CHALLENGE_SUFFIX = "s.DIRECT";
 
 /**
@@ -101,7 +105,8 @@ export class DirectLink extends LinkLayer implements BrokerLink {
       dependencies.randomSecret,
       (inbox, channel) => {
         const session = this.#openSession(inbox, channel);
-        session.ownsInbox = true; // the peer has proved this: it received the offer that was sent to that inbox
+        // The peer has proved this: it received the offer that was sent to that inbox.
+        session.ownsInbox = true;
         const route = this.#takeWaitingRoute(inbox);
         if (route !== undefined) sendAcceptance(session, route);
         return session;
@@ -143,9 +148,11 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     const route = this.#routes.get(subject);
     const session = this.#checkBrokerPath(this.#sessionFor(subject, route));
     if (session?.send(subject, payload, reply, headers) === true) return true;
-    // Close a dead direct connection, without failing its requests. The requests that it still carries are old, and will time out. Newer requests have gone through the broker.
+    // Close a dead direct connection, without failing its requests. The requests that it still carries are
+    // old, and will time out. Newer requests have gone through the broker.
     if (session?.isDead === true) this.#endSession(session);
-    // The caller didn't fragment this message, because it expected to use the direct connection. That connection has just become slow, and the message is too large for the broker, so it is dropped.
+    // The caller didn't fragment this message, because it expected to use the direct connection. That
+    // connection has just become slow, and the message is too large for the broker, so it is dropped.
     if (payload.length > (this.messageBytesMax || Infinity)) return false;
     const hello = session === undefined ? this.#createHello(subject, route) : undefined;
     return this.link.send(
@@ -280,9 +287,11 @@ export class DirectLink extends LinkLayer implements BrokerLink {
   };
 
   /**
-   * Breaks the tie when both clients have offered each other a direct connection. Returns true if the peer will dial, so this client should wait. If the peer never connects, its next offer ends the wait.
+   * Breaks the tie when both clients have offered each other a direct connection. Returns true if the peer
+   * will dial, so this client should wait. If the peer never connects, its next offer ends the wait.
    *
-   * If both clients dialed, there would be two connections, each used in one direction only. Each sender would hear nothing on its connection, and would keep pinging.
+   * If both clients dialed, there would be two connections, each used in one direction only. Each sender
+   * would hear nothing on its connection, and would keep pinging.
    */
   #shouldPeerDial({ inbox, greeting: helloNumber }: Offer): boolean {
     if (this.#newestSessionByInbox.has(inbox) || this.#routesAwaitingOwnDial.has(inbox)) return false;
@@ -313,7 +322,8 @@ export class DirectLink extends LinkLayer implements BrokerLink {
     const routesAddedDuringDial: SubjectRoute[] = [];
     this.#routesAwaitingOwnDial.set(inbox, routesAddedDuringDial);
     this.dependencies.channels.dial(addresses, route.acceptedOffer!, (channel) => {
-      // `renew` was called during the dial, to close all direct connections. So this channel is discarded too.
+      // `renew` was called during the dial, to close all direct connections. So this channel is discarded
+      // too.
       if (this.#routesAwaitingOwnDial.get(inbox) !== routesAddedDuringDial) return channel?.close();
       this.#routesAwaitingOwnDial.delete(inbox);
       if (channel === undefined) return;
@@ -345,7 +355,8 @@ export class DirectLink extends LinkLayer implements BrokerLink {
             this.#assignSession(session, route);
         },
         onChallengeResponse: (secret) => {
-          // The secret may belong to another session than this one. Two clients may have two direct connections, and the peer responds on the newest. So search all sessions.
+          // The secret may belong to another session than this one. Two clients may have two direct
+          // connections, and the peer responds on the newest. So search all sessions.
           for (const candidateSession of this.#allSessions)
             if (candidateSession.ownerSecret === secret) candidateSession.brokerProbes.recordResponse();
         },

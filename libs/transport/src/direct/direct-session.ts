@@ -32,7 +32,10 @@ export interface DirectSessionDependencies {
   readonly ended: () => void;
 }
 
-/** If nothing has arrived from the peer for this long, the next send also sends a ping. Raft heartbeats come more often than this, so a connection that carries them needs no pings. */
+/**
+ * If nothing has arrived from the peer for this long, the next send also sends a ping. Raft heartbeats come
+ * more often than this, so a connection that carries them needs no pings.
+ */
 const PING_AFTER_MS = 140;
 /** If a ping has had no response for this long, messages go through the broker. */
 const SLOW_AFTER_MS = 300;
@@ -106,7 +109,10 @@ export class DirectSession {
     this.#grantedReceivers.set(subject, receive);
   }
 
-  /** Whether the peer would accept a direct message to `privateSubject`, which is in the peer's inbox. The peer may drop a response if it sends no requests over this connection. */
+  /**
+   * Whether the peer would accept a direct message to `privateSubject`, which is in the peer's inbox. The
+   * peer may drop a response if it sends no requests over this connection.
+   */
   peerAccepts(privateSubject: string): boolean {
     return this.#grantedReceivers.size > 0 || !privateSubject.startsWith(`${this.peer}.r.`);
   }
@@ -137,7 +143,10 @@ export class DirectSession {
     this.#sendControl(ACCEPT_OFFER, `${id} ${proof}`);
   }
 
-  /** Confirms the peer's acceptance of this client's offer `id`. The peer may then publish directly to the offered subject. */
+  /**
+   * Confirms the peer's acceptance of this client's offer `id`. The peer may then publish directly to the
+   * offered subject.
+   */
   confirm(id: string, proof: string): void {
     this.#sendControl(CONFIRM_ACCEPTANCE, `${id} ${proof}`);
   }
@@ -204,9 +213,14 @@ export class DirectSession {
     }
     const grantedReceiver = this.#grantedReceivers.get(subject);
     if (grantedReceiver !== undefined) return grantedReceiver(message);
-    // This client accepts responses from the peer only if it also sends requests to the peer. The broker's permissions have the same rule for applications.
-    const mayAnyPeerSendHere = subject.startsWith(this.#requestPartSubjectPrefix) || subject.startsWith(this.#openedInboxSubjectPrefix);
-    const isAllowed = subject.startsWith(this.#responseSubjectPrefix) ? this.subjects.size > 0 : mayAnyPeerSendHere;
+    // This client accepts responses from the peer only if it also sends requests to the peer. The broker's
+    // permissions have the same rule for applications.
+    const mayAnyPeerSendHere =
+      subject.startsWith(this.#requestPartSubjectPrefix) ||
+      subject.startsWith(this.#openedInboxSubjectPrefix);
+    const isAllowed = subject.startsWith(this.#responseSubjectPrefix)
+      ? this.subjects.size > 0
+      : mayAnyPeerSendHere;
     if (isAllowed) return this.dependencies.receivePrivate(message);
     const [offerIdOrSecret = "", proof = ""] = decodeUtf8(message.payload).split(" ");
     if (subject === ACCEPT_OFFER) this.dependencies.onOfferAccepted(offerIdOrSecret, proof);

@@ -63,7 +63,12 @@ export function readHello(headers: Headers | undefined): DirectHello | undefined
   const text = headers?.[HELLO_HEADER];
   if (text === undefined) return undefined;
   const [sequenceText = "", secret = "", inbox = "", ...extraFields] = text.split(" ");
-  if (!/^\d{1,15}$/.test(sequenceText) || !SECRET_FORMAT.test(secret) || inbox === "" || extraFields.length > 0)
+  if (
+    !/^\d{1,15}$/.test(sequenceText) ||
+    !SECRET_FORMAT.test(secret) ||
+    inbox === "" ||
+    extraFields.length > 0
+  )
     return undefined;
   return { number: Number(sequenceText), secret, inbox };
 }

@@ -41,7 +41,8 @@ export interface PeerChannels {
    */
   readonly addresses: readonly string[];
   /**
-   * Tells this object the local address of the process's connection to its broker. Peers can probably reach the process at that address too. So the process listens there, unless a listen address is configured.
+   * Tells this object the local address of the process's connection to its broker. Peers can probably reach
+   * the process at that address too. So the process listens there, unless a listen address is configured.
    *
    * @param isEncrypted Whether the connection to the broker is encrypted.
    */

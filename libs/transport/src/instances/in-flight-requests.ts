@@ -6,7 +6,10 @@ import type { InstanceSelector } from "./instance-selector";
 import type { ProberDependencies } from "./prober";
 import { emptyResponse, isUndelivered, type RoutedRequest } from "./routed-request";
 
-/** The callbacks that `InFlightRequests` needs from its owner, the `Route` that sends one subject's requests to the instances of a service. */
+/**
+ * The callbacks that `InFlightRequests` needs from its owner, the `Route` that sends one subject's requests
+ * to the instances of a service.
+ */
 export interface InFlightHost {
   readonly hasQueuedRequests: () => boolean;
   readonly isClosed: () => boolean;
@@ -20,9 +23,16 @@ export interface InFlightHost {
 
 /** If a request has had no response for this long, its service instance gets a health check. */
 const SLOW_RESPONSE_MS = 250;
-/** How long writes may stay in flight at a service instance after a failover to another instance. After this time they are abandoned, with an unknown outcome. */
+/**
+ * How long writes may stay in flight at a service instance after a failover to another instance. After this
+ * time they are abandoned, with an unknown outcome.
+ */
 const ABANDON_AFTER_MS = 1500;
-/** A newly selected service instance is tested with a copy of one in-flight read. This is the maximum size of that read. A larger request may be a batch of many calls, and a stalled cluster must not get such a batch twice. */
+/**
+ * A newly selected service instance is tested with a copy of one in-flight read. This is the maximum size of
+ * that read. A larger request may be a batch of many calls, and a stalled cluster must not get such a batch
+ * twice.
+ */
 const TRIAL_READ_BYTES_MAX = 512;
 
 /**
@@ -108,8 +118,13 @@ export class InFlightRequests {
     request.callback(result);
   }
 
-  #failOver(formerInstance: Instance<RoutedRequest>, selectedInstance: Instance<RoutedRequest>, now: Instant): void {
-    // When the whole cluster fails, its instances notice the failure one after another. The newly selected instance may just not have noticed yet, so check that it stays ready.
+  #failOver(
+    formerInstance: Instance<RoutedRequest>,
+    selectedInstance: Instance<RoutedRequest>,
+    now: Instant,
+  ): void {
+    // When the whole cluster fails, its instances notice the failure one after another. The newly selected
+    // instance may just not have noticed yet, so check that it stays ready.
     this.selector.checkHealth(selectedInstance);
     this.#sendTrialRead(formerInstance, selectedInstance);
     if (selectedInstance.isFailing(now)) formerInstance.cancelFailover();

@@ -1,9 +1,15 @@
 /**
  * Sends the requests for a queue group to a responsive instance of its service.
  *
- * The broker gives each request to any member of a queue group, even to one that hangs. It may take minutes until the broker drops that member's connection. A client can't send a write again to try another member, so it must choose before it sends. It sends a *discovery probe* to the group, and the instance that responds reports a subject of its own (see `InstanceSubjects`). The client stays with that instance, and sends it a *health check* when responses are late. The client switches once another instance proves to be better.
+ * The broker gives each request to any member of a queue group, even to one that hangs. It may take minutes
+ * until the broker drops that member's connection. A client can't send a write again to try another member,
+ * so it must choose before it sends. It sends a *discovery probe* to the group, and the instance that
+ * responds reports a subject of its own (see `InstanceSubjects`). The client stays with that instance, and
+ * sends it a *health check* when responses are late. The client switches once another instance proves to be
+ * better.
  *
- * The broker's permissions apply to single subjects. So the client chooses an instance separately for each subject: see `Route`.
+ * The broker's permissions apply to single subjects. So the client chooses an instance separately for each
+ * subject: see `Route`.
  */
 import type { Clock } from "@quorate/base";
 import { groupSubjectOf } from "../core/instance-subjects";

@@ -19,7 +19,10 @@ export interface SelectorHost {
   readonly onResponsive: (instance: Instance<RoutedRequest>) => void;
   /** Called each time `instance` is selected, even if it was the selected instance already. */
   readonly onSelected: (instance: Instance<RoutedRequest>) => void;
-  /** Called when a discovery probe (a request to the whole queue group) has failed, so that no instance can be found. The queued requests would fail with the same `result`. */
+  /**
+   * Called when a discovery probe (a request to the whole queue group) has failed, so that no instance can be
+   * found. The queued requests would fail with the same `result`.
+   */
   readonly onSearchFailed: (result: RequestResult) => void;
 }
 
@@ -52,16 +55,27 @@ const CHECK_INTERVAL_MIN_MS = 500;
 const CHECK_INTERVAL_IN_USE_MS = 1000;
 /** The backoff between two rounds of discovery probes during a search for a healthy instance. */
 const PROBE_ROUND_BACKOFF = { firstMs: 100, maxMs: 1000 };
-/** The number of probe rounds after which a healthy instance has almost certainly been found. Four rounds have 12 probes, and each probe goes to a random instance. If one of two instances has failed, the chance that all probes miss the healthy one is 1 in 2^12, or about 1 in 4,000. */
+/**
+ * The number of probe rounds after which a healthy instance has almost certainly been found. Four rounds have
+ * 12 probes, and each probe goes to a random instance. If one of two instances has failed, the chance that
+ * all probes miss the healthy one is 1 in 2^12, or about 1 in 4,000.
+ */
 const SUFFICIENT_PROBE_ROUNDS = 4;
 const PROBES_PER_ROUND = 3;
 /**
- * Caps the delay between probe rounds while the selected instance is unresponsive. During the first `durationMs` of the search, the delay is at most `maxMs`.
+ * Caps the delay between probe rounds while the selected instance is unresponsive. During the first
+ * `durationMs` of the search, the delay is at most `maxMs`.
  *
- * The instance's broker may be frozen, which cuts off all instances on that broker. These instances reconnect to other brokers after a second or two. But most probes still go to their old subscriptions, so many probes are needed.
+ * The instance's broker may be frozen, which cuts off all instances on that broker. These instances reconnect
+ * to other brokers after a second or two. But most probes still go to their old subscriptions, so many probes
+ * are needed.
  */
 const UNRESPONSIVE_BACKOFF = { maxMs: 400, durationMs: 3000 };
-/** How long a client stays with the selected instance before it probes for another one, to balance the load. The time depends on the state that the instance reports; "spread" asks clients to switch often. An instance's private subject stays valid for longer than these times. */
+/**
+ * How long a client stays with the selected instance before it probes for another one, to balance the load.
+ * The time depends on the state that the instance reports; "spread" asks clients to switch often. An
+ * instance's private subject stays valid for longer than these times.
+ */
 const REBALANCE_AFTER_MS: Readonly<Record<InstanceState, number>> = {
   ready: 5000,
   spread: 20,
@@ -175,7 +189,11 @@ export class InstanceSelector {
     for (let i = 0; i < probeCount; i += 1) this.#discover();
   }
 
-  /** Handles the broker's permission error for the queue group's subject. Returns true if a discovery probe caused the error. In that case, later requests go straight to the queue group. The broker denies them too, so their callers get the error. */
+  /**
+   * Handles the broker's permission error for the queue group's subject. Returns true if a discovery probe
+   * caused the error. In that case, later requests go straight to the queue group. The broker denies them
+   * too, so their callers get the error.
+   */
   handleGroupDenial(): boolean {
     if (!this.#prober.handleDenial()) return false;
     this.#select(this.#registerGroup(this.#now));
@@ -204,14 +222,18 @@ export class InstanceSelector {
   }
 
   /**
-   * The current search for a healthy instance. `undefined` if there is none, or if its next probe round is long overdue.
+   * The current search for a healthy instance. `undefined` if there is none, or if its next probe round is
+   * long overdue.
    *
-   * A search survives short pauses without requests. Such pauses occur when calls find no leader, and are retried after a delay. If each retry started a new search, the probes would never back off.
+   * A search survives short pauses without requests. Such pauses occur when calls find no leader, and are
+   * retried after a delay. If each retry started a new search, the probes would never back off.
    */
   get #activeSearch(): ActiveSearch | undefined {
     const now = this.#now;
     const search = this.#search;
-    return search.kind === "active" && now - search.nextRoundAt <= PROBE_ROUND_BACKOFF.maxMs ? search : undefined;
+    return search.kind === "active" && now - search.nextRoundAt <= PROBE_ROUND_BACKOFF.maxMs
+      ? search
+      : undefined;
   }
 
   #selectedForMs(now: Instant): number {

@@ -2,9 +2,17 @@ import type { Instant } from "@quorate/base";
 import type { InstanceInfo } from "../core/instance-subjects";
 import type { InstanceState } from "../transport";
 
-/** A request is sent without a prior probe only if the selected instance has responded within this time. Otherwise a client that has been idle could send a write to an instance that hangs by now, and lose the write. */
+/**
+ * A request is sent without a prior probe only if the selected instance has responded within this time.
+ * Otherwise a client that has been idle could send a write to an instance that hangs by now, and lose the
+ * write.
+ */
 const RECENT_RESPONSE_MS = 1000;
-/** A response counts as recent only if its request was sent within this time. The response to an older request may have waited in the socket while this process was paused. The broker may have closed the connection meanwhile: a member's embedded broker does so after some seconds without a PONG. */
+/**
+ * A response counts as recent only if its request was sent within this time. The response to an older request
+ * may have waited in the socket while this process was paused. The broker may have closed the connection
+ * meanwhile: a member's embedded broker does so after some seconds without a PONG.
+ */
 const RECENT_REQUEST_MS = 2000;
 /** An instance is unresponsive if it sends no response at all for this long after a health check. */
 const UNRESPONSIVE_MS = 400;
@@ -33,7 +41,10 @@ export class Instance<Request> {
   readonly inFlight = new Map<Request, Instant>();
   /** The readiness that the instance reported in its last response to a probe. */
   state: InstanceState = "ready";
-  /** Whether the instance's private subject is usable. "gone" means that the subject has expired or can't be reached. The instance may still respond to its in-flight requests. */
+  /**
+   * Whether the instance's private subject is usable. "gone" means that the subject has expired or can't be
+   * reached. The instance may still respond to its in-flight requests.
+   */
   subjectState: "valid" | "gone" = "valid";
   /** When the last health check was sent to the instance. */
   lastCheckAt = -Infinity;
@@ -44,7 +55,9 @@ export class Instance<Request> {
   #newestAnsweredRequestSentAt = -Infinity;
 
   constructor(
-    /** The instance's inbox prefix, or the queue group's subject if this object stands for the whole group. */
+    /**
+     * The instance's inbox prefix, or the queue group's subject if this object stands for the whole group.
+     */
     readonly id: string,
     /** The subject to which requests for this instance are sent. */
     public subject: string,

@@ -38,9 +38,11 @@ const PROBE_TIMEOUT_MS = 30_000;
 const REACHABILITY_TTL_MS = 60_000;
 
 /**
- * Sends the discovery probes and health checks for one queue group subject. The receiver's transport answers a probe itself, so the service never sees it. All releases of Quorate do so.
+ * Sends the discovery probes and health checks for one queue group subject. The receiver's transport answers
+ * a probe itself, so the service never sees it. All releases of Quorate do so.
  *
- * A user's permissions, an account import or a leaf node may block messages to an instance's inbox. So an instance counts as found only when a probe to the instance's own subject has been answered.
+ * A user's permissions, an account import or a leaf node may block messages to an instance's inbox. So an
+ * instance counts as found only when a probe to the instance's own subject has been answered.
  */
 export class Prober {
   /**

@@ -3,7 +3,11 @@ import type { RequestResult } from "../transport";
 import type { RoutedRequest } from "./routed-request";
 
 export interface RequestQueueOptions {
-  /** How long a request may wait for a service instance, in milliseconds. The wait is also limited to half of the request's timeout. After that, the request ends as "not-sent". Default: the request waits for its whole timeout. */
+  /**
+   * How long a request may wait for a service instance, in milliseconds. The wait is also limited to half of
+   * the request's timeout. After that, the request ends as "not-sent". Default: the request waits for its
+   * whole timeout.
+   */
   readonly queueTimeoutMs?: number;
   /** Creates the "not-sent" result, including a reason, for a request that has exceeded `queueTimeoutMs`. */
   readonly queueTimeoutResult?: (subject: string) => RequestResult;
@@ -28,7 +32,8 @@ export class RequestQueue {
   /** The time at which the next request expires, or `Infinity` if the queue is empty. */
   get nextExpiry(): Instant {
     let earliestExpiry = Infinity;
-    for (const expiresAt of this.#expiryByRequest.values()) earliestExpiry = Math.min(earliestExpiry, expiresAt);
+    for (const expiresAt of this.#expiryByRequest.values())
+      earliestExpiry = Math.min(earliestExpiry, expiresAt);
     return earliestExpiry;
   }
 

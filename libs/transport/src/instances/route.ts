@@ -69,7 +69,13 @@ export class Route {
     options: InstanceRequestOptions,
     onResult: RoutedRequest["callback"],
   ): void {
-    this.#dispatch({ payload, options, callback: onResult, deadline: this.#now + options.timeoutMs, receivers: [] });
+    this.#dispatch({
+      payload,
+      options,
+      callback: onResult,
+      deadline: this.#now + options.timeoutMs,
+      receivers: [],
+    });
   }
 
   /** See {@link InstanceSelector.handleGroupDenial}. */

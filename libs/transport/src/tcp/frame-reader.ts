@@ -3,7 +3,10 @@ import type { LinkReceiver } from "../broker-link";
 import { HEAD_BYTES } from "./frame-writer";
 
 const LENGTH_PREFIX_BYTES = 4;
-/** The size limit of a frame. It allows for the largest message that a broker carries (64 MiB), plus subjects and headers. */
+/**
+ * The size limit of a frame. It allows for the largest message that a broker carries (64 MiB), plus subjects
+ * and headers.
+ */
 export const FRAME_BYTES_MAX = 65 * 1024 * 1024;
 /** The largest buffer that is reused for the next message. */
 const REUSED_BUFFER_BYTES_MAX = 1024 * 1024;
@@ -94,7 +97,10 @@ export class FrameReader {
     });
   }
 
-  /** Decodes the subject in `bytes`. If it equals the previous subject, returns the previous string, to save an allocation. */
+  /**
+   * Decodes the subject in `bytes`. If it equals the previous subject, returns the previous string, to save
+   * an allocation.
+   */
   #readSubject(bytes: Buffer, start: number, end: number): string {
     const lastSubject = this.#lastSubject;
     let index = end - start === lastSubject.length ? end - 1 : end;

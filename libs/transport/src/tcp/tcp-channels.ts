@@ -29,7 +29,10 @@ export interface TcpChannelsDependencies {
    * the broker.
    */
   readonly cannotListen: (error: Error) => void;
-  /** Decides whether to accept an incoming connection. Returns false if the process lacks the resources for another one. Default: all are accepted. */
+  /**
+   * Decides whether to accept an incoming connection. Returns false if the process lacks the resources for
+   * another one. Default: all are accepted.
+   */
   readonly admit?: (socket: Socket) => boolean;
 }
 

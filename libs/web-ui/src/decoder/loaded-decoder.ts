@@ -1,4 +1,6 @@
-// Replaces `@quorate/kubernetes` in the web UI's main bundle. The real functions are in the decoder script, which is loaded lazily. The exports below are undefined until that script has run, so only the children of `WithDecoder` may use them.
+// Replaces `@quorate/kubernetes` in the web UI's main bundle. The real functions are in the decoder script,
+// which is loaded lazily. The exports below are undefined until that script has run, so only the children of
+// `WithDecoder` may use them.
 import { NoResponseError, readText } from "../gateway/requests";
 import { ObservableValue } from "../observable-value";
 import type * as Decoder from "./main";
@@ -16,7 +18,8 @@ export let REGISTRY_PREFIX: typeof Decoder.REGISTRY_PREFIX;
 /** The global that the decoder script sets. */
 declare const quorateDecoder: typeof Decoder | undefined;
 /** The browser's Trusted Types API, or `undefined` in browsers that don't support it. */
-declare const trustedTypes: { createPolicy(name: string, rules: TrustedScriptPolicy): TrustedScriptPolicy } | undefined;
+declare const trustedTypes:
+  { createPolicy(name: string, rules: TrustedScriptPolicy): TrustedScriptPolicy } | undefined;
 
 interface TrustedScriptPolicy {
   createScript(code: string): string;

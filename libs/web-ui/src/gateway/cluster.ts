@@ -49,7 +49,8 @@ export async function readRevisionAt(
   const targetTime = (await readOverview(signal)).time - agoMs;
   let lowRevision = 1;
   let highRevision = currentRevision;
-  // Each request reads the write times of evenly spaced sample revisions, and narrows the search range to the gap between two samples. If no write times are known, the range doesn't shrink, and the search ends.
+  // Each request reads the write times of evenly spaced sample revisions, and narrows the search range to the
+  // gap between two samples. If no write times are known, the range doesn't shrink, and the search ends.
   for (let step = Infinity; step > 1 && lowRevision <= highRevision;) {
     const nextStep = Math.ceil((highRevision - lowRevision + 1) / TIMED_REVISIONS_MAX);
     if (nextStep >= step) break;
@@ -59,13 +60,17 @@ export async function readRevisionAt(
       (_, index) => lowRevision + index * nextStep,
     );
     const sampleTimes = await readRevisionTimes(sampleRevisions, signal);
-    lowRevision = (sampleTimes.findLast(({ latest }) => latest < targetTime)?.revision ?? lowRevision - 1) + 1;
+    lowRevision =
+      (sampleTimes.findLast(({ latest }) => latest < targetTime)?.revision ?? lowRevision - 1) + 1;
     highRevision = sampleTimes.find(({ latest }) => latest >= targetTime)?.revision ?? highRevision;
   }
   return lowRevision;
 }
 
-/** Reads the sizes and key counts one level below `prefix`. `from` is the key at which the page of results begins. */
+/**
+ * Reads the sizes and key counts one level below `prefix`. `from` is the key at which the page of results
+ * begins.
+ */
 export function readUsage(prefix: string, from: string, signal: AbortSignal): Promise<Usage> {
   return fetchReport("usage", { prefix: encodedKey(prefix), from: encodedKey(from) }, { signal });
 }

@@ -1,4 +1,6 @@
-// Reads and writes keys through the gateway's HTTP/JSON API. In this file a key is a string, in which `keyText` has percent-encoded the unprintable bytes. In etcd's JSON, bytes are base64, numbers are strings, and zero values are omitted.
+// Reads and writes keys through the gateway's HTTP/JSON API. In this file a key is a string, in which
+// `keyText` has percent-encoded the unprintable bytes. In etcd's JSON, bytes are base64, numbers are strings,
+// and zero values are omitted.
 import { parseKeyText, keyText } from "@quorate/inspection";
 import { latin1ToBytes, bytesToLatin1 } from "../values/latin1";
 import { call, OUT_OF_RANGE, RefusedError } from "./requests";
@@ -99,7 +101,12 @@ export async function changeKey(
 ): Promise<void> {
   const key = encodedKey(keyName);
   const exists = expectedVersion?.value !== undefined;
-  const compare = { key, target: "MOD", result: "EQUAL", mod_revision: exists ? expectedVersion.revision : 0 };
+  const compare = {
+    key,
+    target: "MOD",
+    result: "EQUAL",
+    mod_revision: exists ? expectedVersion.revision : 0,
+  };
   const change =
     value === undefined
       ? { request_delete_range: { key } }

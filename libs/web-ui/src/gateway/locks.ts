@@ -67,7 +67,8 @@ export class LockSearch {
     )
       return this.#cachedResult.result;
     const keyScanResult = await searchKeys(this.prefix, this.rights.readable, signal);
-    // Scan the leases if the key scan was cut short. Don't repeat that scan if there were too many leases to scan them all. Ignore a failure, because leases can't be read without a leader.
+    // Scan the leases if the key scan was cut short. Don't repeat that scan if there were too many leases to
+    // scan them all. Ignore a failure, because leases can't be read without a leader.
     if (!keyScanResult.isComplete && this.rights.readsAll && this.#leaseScanResult?.isComplete !== false)
       this.#leaseScanResult = await searchLeases(signal).catch(() => undefined);
     const allNames = new Set([...keyScanResult.names, ...(this.#leaseScanResult?.names ?? [])]);
@@ -103,7 +104,10 @@ async function searchKeys(
   return { names, isComplete: ranges.length <= SCANNED_RANGES_MAX };
 }
 
-/** Searches for locks among the keys of the oldest and the newest leases. This helps in a store with too many keys to scan, because such a store often has few leases. */
+/**
+ * Searches for locks among the keys of the oldest and the newest leases. This helps in a store with too many
+ * keys to scan, because such a store often has few leases.
+ */
 async function searchLeases(signal: AbortSignal): Promise<LockSearchResult> {
   const allIds = await readLeaseIds(signal);
   const idsToScan = allIds.filter(
@@ -121,7 +125,10 @@ async function searchLeases(signal: AbortSignal): Promise<LockSearchResult> {
   return { names, isComplete: allIds.length <= SCANNED_LEASES_MAX };
 }
 
-/** Reads the wait queues of locks, by the same rule that their contenders use: the key that was created first holds the lock. The reads are serializable, so they need no quorum. */
+/**
+ * Reads the wait queues of locks, by the same rule that their contenders use: the key that was created first
+ * holds the lock. The reads are serializable, so they need no quorum.
+ */
 export async function readQueues(
   names: readonly string[],
   readable: readonly KeyRange[],

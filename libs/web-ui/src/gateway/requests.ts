@@ -95,7 +95,8 @@ export const session = {
   },
 
   async logIn(name: string, password: string): Promise<void> {
-    // Sending the word "health" as the token asks for a login that works even without a leader. After such a login, the web UI shows only the members' health.
+    // Sending the word "health" as the token asks for a login that works even without a leader. After such a
+    // login, the web UI shows only the members' health.
     const { token } = await call<{ token: string }>(
       "auth/authenticate",
       { name, password },

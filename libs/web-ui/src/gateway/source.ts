@@ -1,4 +1,7 @@
-/** What a data source of the web UI may need in order to stay up to date. Each entry implies the earlier ones: watches need a leader, and a leader is reached through the gateway. */
+/**
+ * What a data source of the web UI may need in order to stay up to date. Each entry implies the earlier ones:
+ * watches need a leader, and a leader is reached through the gateway.
+ */
 export const REQUIREMENTS = ["gateway", "leader", "watches"] as const;
 export type Requirement = (typeof REQUIREMENTS)[number];
 

@@ -86,7 +86,9 @@ const ZERO_BYTE_KEY = Uint8Array.of(0);
 /**
  * Returns a data source that follows the history of a key.
  *
- * The versions since the key's creation are found with one read each. If the key was deleted and created again, finding its older versions takes a watch through the store's whole history. That watch runs only if the user requests it, or if the key doesn't exist now.
+ * The versions since the key's creation are found with one read each. If the key was deleted and created
+ * again, finding its older versions takes a watch through the store's whole history. That watch runs only if
+ * the user requests it, or if the key doesn't exist now.
  */
 export function keyHistory(key: string, wantsFullHistory: boolean): Source<KeyHistory> {
   return {
@@ -101,7 +103,9 @@ export function keyHistory(key: string, wantsFullHistory: boolean): Source<KeyHi
       const addVersionsToHistory = (addedVersions: readonly (KeyVersion | undefined)[]): KeyHistory => {
         const mergedVersions = [...versions, ...addedVersions].filter((version) => version !== undefined);
         const versionsByRevision = new Map(mergedVersions.map((version) => [version.revision, version]));
-        versions = [...versionsByRevision.values()].sort((a, b) => b.revision - a.revision).slice(0, VERSIONS_MAX);
+        versions = [...versionsByRevision.values()]
+          .sort((a, b) => b.revision - a.revision)
+          .slice(0, VERSIONS_MAX);
         // While the watch is still catching up, the newest version that it has delivered is not the key's
         // current version.
         const newestVersion = (versions[0]?.revision ?? 0) > revision ? versions[0] : latestVersion;

@@ -47,7 +47,9 @@ export function Chart({ title, times, lines, scale, events, selectedTime, onSele
   const markedEvents = events.filter((event) => event.time / 1000 >= firstTime);
   const nearbyEvents = markedEvents
     .filter(
-      (event) => Math.abs(clampTime(event.time / 1000) - shownTime) <= Math.max(1, NEARBY_EVENT_WIDTH_FRACTION * times.length),
+      (event) =>
+        Math.abs(clampTime(event.time / 1000) - shownTime) <=
+        Math.max(1, NEARBY_EVENT_WIDTH_FRACTION * times.length),
     )
     .slice(-TOOLTIP_EVENTS_MAX);
   const { container, plot } = usePlot({
@@ -102,7 +104,8 @@ export function Chart({ title, times, lines, scale, events, selectedTime, onSele
                 : { right: `calc(100% - ${shownTimeX - 12}px)` }
             }
           >
-            <b>{timeOfDayText(1000 * shownTime)}</b> <LineValues lines={lines} index={shownTime - firstTime} />
+            <b>{timeOfDayText(1000 * shownTime)}</b>{" "}
+            <LineValues lines={lines} index={shownTime - firstTime} />
             {nearbyEvents.map(({ text, level }) => (
               <p class={level}>{text}</p>
             ))}

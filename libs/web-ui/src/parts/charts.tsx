@@ -4,7 +4,10 @@ import { useState } from "preact/hooks";
 import { logarithmicScale, chooseScale } from "../values/chart-scale";
 import { Chart, type Line } from "./chart";
 
-/** The charts leave out this many of the newest seconds, because some gateways have not yet reported their statistics for them. */
+/**
+ * The charts leave out this many of the newest seconds, because some gateways have not yet reported their
+ * statistics for them.
+ */
 const INCOMPLETE_SECONDS = 2;
 
 export function Charts({

@@ -126,7 +126,8 @@ export function OpenedHeading({ children }: { readonly children: ComponentChildr
   const headingRef = useRef<HTMLHeadingElement>(null);
   useLayoutEffect(() => {
     headingRef.current!.focus({ preventScroll: true });
-    // Scroll explicitly. The card is still empty, so the browser would scroll only the heading into view, and the content would later appear below the screen.
+    // Scroll explicitly. The card is still empty, so the browser would scroll only the heading into view, and
+    // the content would later appear below the screen.
     const { top } = headingRef.current!.getBoundingClientRect();
     if (top < 0 || top > innerHeight / 2) headingRef.current!.closest("section")!.scrollIntoView();
   }, []);

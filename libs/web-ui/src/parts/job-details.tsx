@@ -127,7 +127,15 @@ function JobActions({
         <>
           <label>
             Due in{" "}
-            <input name="delay" type="number" min={0} max={DELAY_INPUT_MAX} step="any" defaultValue="0" required />
+            <input
+              name="delay"
+              type="number"
+              min={0}
+              max={DELAY_INPUT_MAX}
+              step="any"
+              defaultValue="0"
+              required
+            />
           </label>
           <select name="unit" aria-label="Unit">
             {Object.keys(MS_BY_TIME_UNIT).map((unit) => (

@@ -59,7 +59,9 @@ export function KeyDetails({
                 ) : (
                   <MissingKeyNotice {...history} />
                 )}
-                {isEditing && <KeyEditor name={keyName} history={history} isHidden={isKubernetesSecret && !showSecrets} />}
+                {isEditing && (
+                  <KeyEditor name={keyName} history={history} isHidden={isKubernetesSecret && !showSecrets} />
+                )}
               </>
             )}
           </Loaded>

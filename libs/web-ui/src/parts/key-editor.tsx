@@ -67,7 +67,10 @@ export function KeyEditor({
       ) : (
         <p class="buttons">
           {isEditable && (
-            <WriteButton write={write} onPress={() => replaceDraft({ baseVersion: current, text: currentText })}>
+            <WriteButton
+              write={write}
+              onPress={() => replaceDraft({ baseVersion: current, text: currentText })}
+            >
               {current ? "Edit" : "Create"}
             </WriteButton>
           )}

@@ -45,11 +45,16 @@ export function KeyTree({ prefix }: { readonly prefix: string }): VNode {
   );
 }
 
-/** Returns the entries of a usage report (sizes of keys and prefixes) that belong to the current page. The report for the first page also includes the large entries of later pages, for rankings by size. Those are filtered out. */
+/**
+ * Returns the entries of a usage report (sizes of keys and prefixes) that belong to the current page. The
+ * report for the first page also includes the large entries of later pages, for rankings by size. Those are
+ * filtered out.
+ */
 function entriesOfPage({ entries, next }: Usage): readonly UsageEntry[] {
   if (next === undefined) return entries;
   const nextPageStart = keyRange(next).start;
-  // The next page may begin with the first key under a prefix. The entry for that prefix sorts before the key, but it also belongs to the next page.
+  // The next page may begin with the first key under a prefix. The entry for that prefix sorts before the
+  // key, but it also belongs to the next page.
   const isOnLaterPage = ({ name, isPrefix }: UsageEntry): boolean => {
     const { start } = keyRange(name);
     return start >= nextPageStart || (isPrefix && nextPageStart.startsWith(start));

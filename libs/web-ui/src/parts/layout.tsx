@@ -41,7 +41,8 @@ const NARROW_COLUMNS_MAX = 6;
  */
 export function Table({ head, rows, numeric, empty }: TableProps): VNode {
   if (rows.length === 0) return <p class="quiet">{empty}</p>;
-  const cssClassOf = (column: number): string | undefined => (numeric.includes(column) ? "number" : undefined);
+  const cssClassOf = (column: number): string | undefined =>
+    numeric.includes(column) ? "number" : undefined;
   return (
     <div class={head.length > NARROW_COLUMNS_MAX ? "table wide" : "table"}>
       <table>

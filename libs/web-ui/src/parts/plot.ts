@@ -139,7 +139,8 @@ export class Plot {
 }
 
 function toUplotData({ times, lines, scale }: PlotData): uPlot.AlignedData {
-  // A zero is drawn only next to a non-zero value. Otherwise the red line for failed requests would run along the x-axis even without failures, and look like a fault.
+  // A zero is drawn only next to a non-zero value. Otherwise the red line for failed requests would run along
+  // the x-axis even without failures, and look like a fault.
   const yPositionsByLine = lines.map(({ values }) =>
     values.map((value, index) =>
       value !== null && (value || values[index - 1] || values[index + 1]) ? scale.heightOf(value) : null,

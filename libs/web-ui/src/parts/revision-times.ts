@@ -3,7 +3,10 @@ import { useRef } from "preact/hooks";
 import { readRevisionTimes } from "../gateway/cluster";
 import { polled, useLive } from "../loading";
 
-/** How often the write times of newly shown revisions are requested. Polling batches these requests if a key changes many times a second. */
+/**
+ * How often the write times of newly shown revisions are requested. Polling batches these requests if a key
+ * changes many times a second.
+ */
 const POLL_INTERVAL_MS = 300;
 
 interface LoadedRevisionTimes {

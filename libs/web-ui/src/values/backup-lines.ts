@@ -55,7 +55,8 @@ function lastBackupText(
     backupEvent !== undefined &&
     (!lastBackup ||
       (backupEvent.time > lastBackup.createdAt && backupEvent.id !== `backup/${lastBackup.id}`));
-  // If a backup agent runs, its report is shown first, because the agent knows what its backup target contains now. A timeline event only says that a backup was once made, perhaps to another target.
+  // If a backup agent runs, its report is shown first, because the agent knows what its backup target
+  // contains now. A timeline event only says that a backup was once made, perhaps to another target.
   if (agentReport)
     return [
       lastAgentBackupText ?? "The agent has no backup yet.",

@@ -24,7 +24,10 @@ export function chooseScale(lines: readonly (readonly (number | null)[])[]): Cha
     .filter((highest) => highest > 0)
     .sort((a, b) => a - b);
   const highestValue = sortedMaximaPerTime.at(-1) ?? 0;
-  if (highestValue > 10 && highestValue > BURST_FACTOR * sortedMaximaPerTime[Math.floor(sortedMaximaPerTime.length / 4)]!)
+  if (
+    highestValue > 10 &&
+    highestValue > BURST_FACTOR * sortedMaximaPerTime[Math.floor(sortedMaximaPerTime.length / 4)]!
+  )
     return logarithmicScale(highestValue, 1);
   const roughTickStep = Math.max(1, highestValue / 4);
   const powerOfTen = 10 ** Math.floor(Math.log10(roughTickStep));

@@ -33,7 +33,10 @@ const HEX_DUMP_LINE_BYTES = 16;
  * become terabytes of spaces.
  */
 const INDENT_DEPTH_MAX = 20;
-/** Matches the parts of JSON that affect indentation: a string, an empty object or array, a punctuation character, or white space. */
+/**
+ * Matches the parts of JSON that affect indentation: a string, an empty object or array, a punctuation
+ * character, or white space.
+ */
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g;
 
 export function readableValue(value: Uint8Array, { key, ...options }: ValueContext): ReadableValue {

@@ -8,7 +8,10 @@ export interface ViewRoute {
   readonly key?: string | undefined;
   /** The expanded directories of the key tree. Default: those that contain `key`. */
   readonly open?: readonly string[] | undefined;
-  /** The pagination state of all lists in the view. For each list, it holds the keys at which the visited pages begin, from the second page up to the current one. See {@link pageStarts}. */
+  /**
+   * The pagination state of all lists in the view. For each list, it holds the keys at which the visited
+   * pages begin, from the second page up to the current one. See {@link pageStarts}.
+   */
   readonly page?: readonly string[] | undefined;
   /** The revision of `key` whose value is shown. Default: the current one. */
   readonly revision?: number | undefined;
@@ -109,7 +112,9 @@ export function parseRoute(hash: string): ViewRoute {
   const queryParameters = new URLSearchParams(query);
   return {
     view,
-    ...Object.fromEntries(ROUTE_FIELDS.map((name) => [name, CODECS[name].read(queryParameters.getAll(name))])),
+    ...Object.fromEntries(
+      ROUTE_FIELDS.map((name) => [name, CODECS[name].read(queryParameters.getAll(name))]),
+    ),
   };
 }
 

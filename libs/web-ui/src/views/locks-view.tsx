@@ -35,7 +35,8 @@ function Locks({ prefix, rights }: { readonly prefix: string; readonly rights: R
     const { names, isComplete: isListComplete } = await search.run(signal);
     return { queues: await readQueues(names, rights.readable, signal), isWhole: isListComplete };
   };
-  // The locks are read with serializable reads. These work without a leader, from one member's replica, but the result may then be stale.
+  // The locks are read with serializable reads. These work without a leader, from one member's replica, but
+  // the result may then be stale.
   const liveLocks = useLive(polled(load, { everyMs: LOCKS_POLL_INTERVAL_MS }), [search]);
   const writeTimes = useRevisionTimes(
     liveLocks.value?.queues.map(({ contenders }) => contenders[0]!.createRevision) ?? [],
@@ -87,7 +88,10 @@ function lockCells(
   ];
 }
 
-/** Links to the key of a contender for a lock or election. An election candidate stores its name in the key's value, so the link shows that value. A lock contender has no value, so the link shows its lease id. */
+/**
+ * Links to the key of a contender for a lock or election. An election candidate stores its name in the key's
+ * value, so the link shows that value. A lock contender has no value, so the link shows its lease id.
+ */
 function ContenderLink({ contender: { key, lease, value } }: { readonly contender: Contender }): VNode {
   return (
     <a href={linkTo({ view: "keys", key })}>

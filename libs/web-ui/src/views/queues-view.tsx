@@ -37,7 +37,9 @@ export function QueuesView({
   readonly isEditing: boolean;
 }): VNode {
   const { queue, job } = useRoute();
-  const onSearch = submitHandler((field) => goTo({ view: "queues", queue: field("queue"), job: field("job") }));
+  const onSearch = submitHandler((field) =>
+    goTo({ view: "queues", queue: field("queue"), job: field("job") }),
+  );
   return (
     <>
       <Card title="Work queues">
@@ -94,9 +96,12 @@ function Queue({ name, isEditing }: { readonly name: string; readonly isEditing:
     [name],
   );
   const liveJobPage = useLive(
-    polled((signal) => queueNamed(name, signal).list(shownJobState, { after: pageStart, limit: JOBS_PER_PAGE }), {
-      everyMs: JOBS_POLL_INTERVAL_MS,
-    }),
+    polled(
+      (signal) => queueNamed(name, signal).list(shownJobState, { after: pageStart, limit: JOBS_PER_PAGE }),
+      {
+        everyMs: JOBS_POLL_INTERVAL_MS,
+      },
+    ),
     [name, shownJobState, pageStart],
   );
   const jobCells = (job: JobRecord): ComponentChildren[] => [

@@ -199,7 +199,10 @@ function prefixCells(row: UsageRow, totalBytes: number): ComponentChildren[] {
 
 interface OldestLeases {
   readonly leases: readonly Lease[];
-  /** The result of the last listing of all leases: their number, the ids of the oldest, and the time of the listing. */
+  /**
+   * The result of the last listing of all leases: their number, the ids of the oldest, and the time of the
+   * listing.
+   */
   readonly listing: { readonly count: number; readonly oldest: readonly string[]; readonly listedAt: number };
 }
 

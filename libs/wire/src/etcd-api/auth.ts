@@ -16,7 +16,10 @@ const { READ, WRITE, READWRITE } = authpb.Permission.Type;
 
 type WireAuthCommand = quorate.internal.v1.AuthCommand.$Properties;
 
-/** A cache of encoded callers (the users that send requests). It works by object identity, because a gateway uses the same `Caller` object for all requests with the same auth token. */
+/**
+ * A cache of encoded callers (the users that send requests). It works by object identity, because a gateway
+ * uses the same `Caller` object for all requests with the same auth token.
+ */
 const encodedCallers = new WeakMap<Caller, Uint8Array>();
 
 export function encodeCaller(caller: Caller): Uint8Array {
@@ -37,7 +40,11 @@ export function callerToWire({ user, revision, since }: Caller): quorate.interna
 export function callerFromWire(message: quorate.internal.v1.Caller.$Properties): Caller {
   const revision = toSafeCounter(message.revision, "revision");
   const passwordAuthRevision = toSafeCounter(message.since, "since");
-  return { user: message.user ?? "", revision: revision || undefined, since: passwordAuthRevision || undefined };
+  return {
+    user: message.user ?? "",
+    revision: revision || undefined,
+    since: passwordAuthRevision || undefined,
+  };
 }
 
 export function encodeAuthCommand(command: AuthCommand): Uint8Array {

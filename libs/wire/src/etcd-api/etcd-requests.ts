@@ -166,7 +166,8 @@ function compareFromWire(message: etcdserverpb.Compare.$Properties): Compare {
   const comparisonOperator = COMPARISON_OPERATORS[message.result ?? 0];
   // etcd accepts an unknown comparison operator, and treats the condition as true. No client sends an unknown
   // operator, so it is rejected here.
-  if (comparisonOperator === undefined) throw new DecodeError("Compare", `result ${message.result} is not known`);
+  if (comparisonOperator === undefined)
+    throw new DecodeError("Compare", `result ${message.result} is not known`);
   return {
     key: message.key ?? EMPTY_BYTES,
     rangeEnd: message.rangeEnd ?? undefined,

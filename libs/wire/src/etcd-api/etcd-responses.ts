@@ -59,7 +59,10 @@ export interface HashKvResponse {
   readonly upTo: Revision;
 }
 
-/** The maximum number of cached encoders. One encoder is cached for each member id that is put into response headers. No cluster has this many members. */
+/**
+ * The maximum number of cached encoders. One encoder is cached for each member id that is put into response
+ * headers. No cluster has this many members.
+ */
 const CACHED_ENCODERS_MAX = 64;
 
 /**
@@ -188,7 +191,10 @@ export class ResponseEncoder {
     ).finish(true);
   }
 
-  /** Encodes an AuthState message, which gives the users and roles to the services that check auth tokens. `encodedAuthState` must already be encoded. */
+  /**
+   * Encodes an AuthState message, which gives the users and roles to the services that check auth tokens.
+   * `encodedAuthState` must already be encoded.
+   */
   auth({ revision, quotaDigest }: AuthResponse, encodedAuthState: Uint8Array, raftTerm: number): Uint8Array {
     const writer = this.#beginWithHeader(revision, raftTerm).uint32(tag(2, BYTES)).bytes(encodedAuthState);
     writer.uint32(tag(3, VARINT)).uint64(quotaDigest);

@@ -39,7 +39,9 @@ export function quotaDefinitionFromWire(
   return { prefix: bytesOrEmpty(message.prefix), user: message.user ?? "", limits };
 }
 
-/** @param liveOnly If true, only the quotas that limit a request rate or the number of watchers are requested. */
+/**
+ * @param liveOnly If true, only the quotas that limit a request rate or the number of watchers are requested.
+ */
 export function encodeQuotaQuery(
   listRequest: quorate.api.v1.QuotaListRequest.$Properties,
   liveOnly = false,

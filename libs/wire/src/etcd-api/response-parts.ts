@@ -16,10 +16,16 @@ import { fieldSize, leaseSize, numberSize, PartWriter, repeatedSize } from "@quo
  * so the transport doesn't fragment it further.
  */
 export const PART_BYTES = 448 * 1024;
-/** The maximum size of a response, because no gRPC client accepts a larger message. The code that computes a response's size gives up once this limit is exceeded. */
+/**
+ * The maximum size of a response, because no gRPC client accepts a larger message. The code that computes a
+ * response's size gives up once this limit is exceeded.
+ */
 const TOTAL_BYTES_MAX = 2 ** 31;
 
-/** The number of key-values that are encoded without a pause. After that, the encoder yields so that other work can run. Encoding this many takes a fraction of a millisecond. */
+/**
+ * The number of key-values that are encoded without a pause. After that, the encoder yields so that other
+ * work can run. Encoding this many takes a fraction of a millisecond.
+ */
 const KEY_VALUES_PER_PAUSE = 4096;
 
 /**
@@ -40,14 +46,17 @@ const ENCODED_PADDING_FIELD = Uint8Array.of(0x78, 0);
 
 type NonTxnResponseOp = Exclude<ResponseOp, { kind: "txn" }>;
 
-/** The approximate size that the encoding adds to each operation of a transaction, including the operation's response header. */
+/**
+ * The approximate size that the encoding adds to each operation of a transaction, including the operation's
+ * response header.
+ */
 const OP_OVERHEAD_BYTES = 16;
 /** The approximate size of an encoded key-value, not counting its key and its value. */
 const KEY_VALUE_OVERHEAD_BYTES = 24;
 
 /**
- * True if the encoded response would be larger than about `limitBytes`, or if its key-values have not been read
- * from the store yet. Stops counting as soon as the result is known.
+ * True if the encoded response would be larger than about `limitBytes`, or if its key-values have not been
+ * read from the store yet. Stops counting as soon as the result is known.
  */
 export function isLargeResponse(op: ResponseOp, limitBytes: number): boolean {
   return bytesLeftAfterResponse(op, limitBytes) < 0;
@@ -58,7 +67,8 @@ function bytesLeftAfterResponse(op: ResponseOp, budgetBytes: number): number {
   let remainingBytes = budgetBytes;
   if (op.kind === "txn") {
     for (const nestedOp of op.response.responses)
-      if (remainingBytes >= 0) remainingBytes = bytesLeftAfterResponse(nestedOp, remainingBytes - OP_OVERHEAD_BYTES);
+      if (remainingBytes >= 0)
+        remainingBytes = bytesLeftAfterResponse(nestedOp, remainingBytes - OP_OVERHEAD_BYTES);
     return remainingBytes;
   }
   if (op.response.unread !== undefined) return -1;
@@ -92,11 +102,16 @@ function getKeyValues(op: NonTxnResponseOp): readonly KeyValue[] {
   }
 }
 
-/** Encodes a large response in parts. `rangeReader` reads the key-values that the response doesn't hold in memory. */
+/**
+ * Encodes a large response in parts. `rangeReader` reads the key-values that the response doesn't hold in
+ * memory.
+ */
 export function* responseParts(op: ResponseOp, rangeReader: UnreadRangeReader): ResponseParts {
   const response = new MeasuredResponse(rangeReader);
   const totalBytes = yield* response.measure(op);
-  // A total size of 0 must not be sent, because it tells the gateway that the member has lost the response. But a range can be empty, if its keys were deleted before the gateway requested the parts. So the field `count` is encoded although it is 0, which makes the size positive.
+  // A total size of 0 must not be sent, because it tells the gateway that the member has lost the response.
+  // But a range can be empty, if its keys were deleted before the gateway requested the parts. So the field
+  // `count` is encoded although it is 0, which makes the size positive.
   if (totalBytes === 0 && op.kind === "range")
     return yield* generateParts(ENCODED_ZERO_COUNT_FIELD.length, (writer) => [
       writer.raw(ENCODED_ZERO_COUNT_FIELD),

@@ -74,7 +74,8 @@ function watchCreateRequestFromWire(message: etcdserverpb.WatchCreateRequest.$Pr
   const rangeEnd = message.rangeEnd ?? EMPTY_BYTES;
   return {
     kind: "create",
-    // An empty key means the smallest possible key. In a watch request, unlike in a range request, an empty range end means a single key.
+    // An empty key means the smallest possible key. In a watch request, unlike in a range request, an empty
+    // range end means a single key.
     range: {
       key: key.length === 0 ? SMALLEST_KEY : new Uint8Array(key),
       rangeEnd: rangeEnd.length === 0 ? undefined : new Uint8Array(rangeEnd),
@@ -96,7 +97,9 @@ const EVENTS_FIELD = 11;
 /** Encodes a WatchResponse, and copies each event only once. */
 export function encodeWatchResponse(response: WatchResponse): Uint8Array {
   const fieldsBeforeEvents = writeFieldsExceptEvents(response).finish(true);
-  return response.events === undefined ? fieldsBeforeEvents : appendEvents(fieldsBeforeEvents, response.events);
+  return response.events === undefined
+    ? fieldsBeforeEvents
+    : appendEvents(fieldsBeforeEvents, response.events);
 }
 
 /**

@@ -98,7 +98,10 @@ export interface FeedRequest {
   readonly ownSubject: string;
   /** The fan-out's status report, for overviews of the cluster. */
   readonly note?: { readonly sender: string; readonly json: string } | undefined;
-  /** A heartbeat (a status report of the kind "presence") that tells the member that the fan-out is running. It is sent instead of `note`. A request with this field doesn't subscribe to the event feed. */
+  /**
+   * A heartbeat (a status report of the kind "presence") that tells the member that the fan-out is running.
+   * It is sent instead of `note`. A request with this field doesn't subscribe to the event feed.
+   */
   readonly presence?: FeedRequest["note"];
 }
 
@@ -113,7 +116,10 @@ export interface HistoryRequest {
   readonly withUsers?: true;
   /** Set if the response should include everything that the cluster has acknowledged. */
   readonly linearizable?: true;
-  /** Set if the watchers were synced, and fell behind only because of a gap in the event feed. The raft node may still hold history that is officially compacted. Only such watchers may read that history. */
+  /**
+   * Set if the watchers were synced, and fell behind only because of a gap in the event feed. The raft node
+   * may still hold history that is officially compacted. Only such watchers may read that history.
+   */
   readonly wasSynced?: true;
   /** Only the events of these keys are needed. The ranges don't overlap. Default: all keys. */
   readonly ranges?: readonly KeyRange[];
@@ -125,7 +131,10 @@ export type HistoryResponse =
       readonly kind: "events";
       readonly revision: Revision;
       readonly compactRevision: Revision;
-      /** The number of events of the first revision that come before the response's first event. Above 0 if the response starts in the middle of a revision. */
+      /**
+       * The number of events of the first revision that come before the response's first event. Above 0 if
+       * the response starts in the middle of a revision.
+       */
       readonly fromSub: number;
       /**
        * The position at which the response ends: all events before it are included. If this position is in
@@ -133,7 +142,10 @@ export type HistoryResponse =
        */
       readonly next: EventPosition;
       readonly events: readonly WatchEvent[];
-      /** The number of rows and events that the raft node has read without returning them, such as events of other keys. Fair queuing counts this work too. */
+      /**
+       * The number of rows and events that the raft node has read without returning them, such as events of
+       * other keys. Fair queuing counts this work too.
+       */
       readonly skipped: number;
       /** The encoded users and roles. Set if they were requested and the raft node has them. */
       readonly users?: Uint8Array;

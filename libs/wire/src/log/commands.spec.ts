@@ -135,7 +135,11 @@ describe("canAllMembersApply", () => {
   it("is false for a kind of a later cluster version, until the cluster has this version", () => {
     const batch = encodeCommandBatch([put, grant]);
     const since = { "lease-grant": 3 } as const;
-    expect([2, 3, 4].map((version) => canAllMembersApply(batch, version, since))).toEqual([false, true, true]);
+    expect([2, 3, 4].map((version) => canAllMembersApply(batch, version, since))).toEqual([
+      false,
+      true,
+      true,
+    ]);
   });
 
   it("is false for an unknown kind at any position", () => {
@@ -158,7 +162,9 @@ describe("canAllMembersApply", () => {
       if (length !== encodeCommandBatch([put]).length) expect(canAllMembersApply(cut, 1)).toBe(false);
     }
     expect(canAllMembersApply(Uint8Array.of(0x0a, 0), 1)).toBe(false);
-    expect(canAllMembersApply(Uint8Array.of(0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1), 1)).toBe(false);
+    expect(canAllMembersApply(Uint8Array.of(0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1), 1)).toBe(
+      false,
+    );
   });
 
   it("agrees with the decoder about random bytes: accepted batches have no unknown kinds", async () => {

@@ -37,7 +37,10 @@ interface CommandCodec<Kind> {
   /** The number of that protobuf field. */
   readonly field: number;
   readonly decode: (bytes: Uint8Array) => Extract<Command, { kind: Kind }>["request"];
-  /** The minimum cluster version that the command needs. Set only if that version is above 12, which all members support. */
+  /**
+   * The minimum cluster version that the command needs. Set only if that version is above 12, which all
+   * members support.
+   */
   readonly minClusterVersion?: number;
 }
 
@@ -73,9 +76,12 @@ const entryArena = new ByteArena();
 /**
  * Encodes the payload of a command entry: the requests of many clients, in order, without decoding them.
  *
- * The size is computed first, and each request is then written once. A generic protobuf writer would copy each request four times, because of the two levels of nesting.
+ * The size is computed first, and each request is then written once. A generic protobuf writer would copy
+ * each request four times, because of the two levels of nesting.
  *
- * @param enclosingMessage If set, the payload is embedded in a larger protobuf message, which is returned instead. `others` are that message's other fields, already encoded. `field` is the payload's field number.
+ * @param enclosingMessage If set, the payload is embedded in a larger protobuf message, which is returned
+ *   instead. `others` are that message's other fields, already encoded. `field` is the payload's field
+ *   number.
  */
 export function encodeCommandBatch(
   commands: readonly RawCommand[],
@@ -181,7 +187,8 @@ function decodeReadRequest(raw: RawRead): ReadCommand {
  * decoding the requests.
  *
  * @param clusterVersion The cluster version at the end of the log.
- * @param minVersionByKind The minimum cluster version of each command kind that needs a version above 12. All members support version 12.
+ * @param minVersionByKind The minimum cluster version of each command kind that needs a version above 12. All
+ *   members support version 12.
  */
 export function canAllMembersApply(
   payload: Uint8Array,
@@ -221,7 +228,8 @@ const WIRE_TYPE_LENGTH_DELIMITED = 2;
 /** The size of a length-delimited field with a number below 16: tag, length and content. */
 function delimitedSize(contentLength: number): number {
   let size = 2 + contentLength;
-  for (let remainingLengthBits = contentLength >>> 7; remainingLengthBits > 0; remainingLengthBits >>>= 7) size += 1;
+  for (let remainingLengthBits = contentLength >>> 7; remainingLengthBits > 0; remainingLengthBits >>>= 7)
+    size += 1;
   return size;
 }
 
@@ -244,7 +252,8 @@ function writeTagAndLength(target: Uint8Array, start: number, field: number, con
   let offset = start;
   target[offset++] = (field << 3) | WIRE_TYPE_LENGTH_DELIMITED;
   let remainingLengthBits = contentLength;
-  for (; remainingLengthBits > 127; remainingLengthBits >>>= 7) target[offset++] = (remainingLengthBits & 127) | 128;
+  for (; remainingLengthBits > 127; remainingLengthBits >>>= 7)
+    target[offset++] = (remainingLengthBits & 127) | 128;
   target[offset++] = remainingLengthBits;
   return offset;
 }

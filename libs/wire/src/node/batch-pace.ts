@@ -1,8 +1,14 @@
 type Headers = Readonly<Record<string, string>>;
 
-/** A gateway sets this header on a proposal if more requests are still queued in the gateway. The value names the client whose requests are queued. */
+/**
+ * A gateway sets this header on a proposal if more requests are still queued in the gateway. The value names
+ * the client whose requests are queued.
+ */
 const BACKLOG_HEADER = "Quorate-Backlog";
-/** The leader sets this header on its responses while it wants gateways to send smaller batches. The value is the maximum cost of a batch. The cost of each request is its size in bytes plus one kilobyte. */
+/**
+ * The leader sets this header on its responses while it wants gateways to send smaller batches. The value is
+ * the maximum cost of a batch. The cost of each request is its size in bytes plus one kilobyte.
+ */
 const BATCH_COST_HEADER = "Quorate-Batch-Cost";
 const CLIENT_NAME_CHARACTERS_MAX = 128;
 

@@ -22,7 +22,10 @@ export interface Failure {
 
 /** Reasons of a leader to refuse a membership change or a leadership transfer. */
 export type LeaderRefusal =
-  /** After the change, too few voters would be started members. A member counts as started if it has responded at least once. */
+  /**
+   * After the change, too few voters would be started members. A member counts as started if it has responded
+   * at least once.
+   */
   | "not-enough-started"
   /** After the change, too few voters would be reachable. */
   | "unhealthy-cluster"
@@ -33,7 +36,10 @@ export type LeaderRefusal =
   /** The transfer target did not become leader in time. */
   | "transfer-failed";
 
-/** Converts an error of the state machine to a `Failure`. Any revisions that `detail` mentions are meant for logs, and clients don't see them. */
+/**
+ * Converts an error of the state machine to a `Failure`. Any revisions that `detail` mentions are meant for
+ * logs, and clients don't see them.
+ */
 export function failureOf(error: StateError | RangeTooLargeError): Failure {
   switch (error.code) {
     case "voided":

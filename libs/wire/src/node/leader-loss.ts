@@ -12,8 +12,8 @@ const WITNESS_EXTRA_FAILOVER_TIME = { electionTimeouts: 1, ms: 2000 };
 
 /**
  * Returns how long a cluster may be without a leader before its clients are told. After this time, watches
- * that require a leader, lease renewals and the watches of NATS applications are all ended. The time is long enough that
- * none of them ends during a successful failover.
+ * that require a leader, lease renewals and the watches of NATS applications are all ended. The time is long
+ * enough that none of them ends during a successful failover.
  */
 export function leaderLostAfterMs(electionTimeoutMs: number, hasWitness: boolean): number {
   const witnessClaimMs = hasWitness

@@ -31,7 +31,16 @@ export interface LeaderNotice extends PeerGossip {
 }
 
 export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
-  const { sender, term, leader, member, room: storeCapacity, lineage, rival: otherCluster, sideReport: splitBrainReport } = notice;
+  const {
+    sender,
+    term,
+    leader,
+    member,
+    room: storeCapacity,
+    lineage,
+    rival: otherCluster,
+    sideReport: splitBrainReport,
+  } = notice;
   return wire.LeaderNotice.encode({
     sender: wireId(sender),
     term,
@@ -42,7 +51,8 @@ export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
     leaderLostAfterMs: notice.leaderLostAfterMs,
     lineage: lineage === undefined ? [] : [lineage, ...lineage.ancestors].map(identityToWire),
     vacated: notice.vacated?.map(({ memberId, url }) => ({ memberId: wireId(memberId), url })) ?? [],
-    rival: otherCluster === undefined ? null : { ...otherCluster, isUnrelated: otherCluster.isUnrelated === true },
+    rival:
+      otherCluster === undefined ? null : { ...otherCluster, isUnrelated: otherCluster.isUnrelated === true },
     claim: splitBrainReport === undefined ? null : splitBrainReportToWire(splitBrainReport),
     isUnused: notice.isUnused || null,
     outlived:
@@ -142,7 +152,10 @@ function splitBrainReportToWire({
   return { kind: SIDE_STATE_NAMES[state], from: wireId(from), about: wireId(about), orderedAt };
 }
 
-/** Converts a split-brain report (the state of the sender's cluster in a conflict with another cluster) from its protobuf form. Returns `undefined` if the reported state is known only to a newer release. */
+/**
+ * Converts a split-brain report (the state of the sender's cluster in a conflict with another cluster) from
+ * its protobuf form. Returns `undefined` if the reported state is known only to a newer release.
+ */
 function splitBrainReportFromWire({
   kind,
   from,

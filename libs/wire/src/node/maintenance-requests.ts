@@ -13,7 +13,10 @@ export type MaintenanceQuery =
   | { readonly kind: "hash-state"; readonly revision: Revision }
   /** Returns a hash of all stored rows. */
   | { readonly kind: "hash" }
-  /** Returns the storage that the keys under `prefix` use: in total, and for each key or sub-prefix directly below it. The list of these starts at `from`, for paging. */
+  /**
+   * Returns the storage that the keys under `prefix` use: in total, and for each key or sub-prefix directly
+   * below it. The list of these starts at `from`, for paging.
+   */
   | { readonly kind: "usage"; readonly prefix: Uint8Array; readonly from: Uint8Array }
   /** Returns the numbers of jobs in the work queues. */
   | { readonly kind: "queues" }
@@ -126,7 +129,8 @@ export function decodeHashResponse(
 }
 
 /**
- * Decodes an EventsRequest, which asks for the cluster's timeline (event log). Returns the start time of the requested period.
+ * Decodes an EventsRequest, which asks for the cluster's timeline (event log). Returns the start time of the
+ * requested period.
  *
  * @throws {DecodeError}
  */

@@ -14,7 +14,9 @@ type Headers = Readonly<Record<string, string>>;
 const WAIT_TIMES_HEADER = "Quorate-Waits";
 
 export function waitHeaders(waitMsByStage: MemberWaits): Headers {
-  return { [WAIT_TIMES_HEADER]: MEMBER_WAIT_STAGES.map((step) => Math.round(waitMsByStage[step] ?? 0)).join() };
+  return {
+    [WAIT_TIMES_HEADER]: MEMBER_WAIT_STAGES.map((step) => Math.round(waitMsByStage[step] ?? 0)).join(),
+  };
 }
 
 export function readMemberWaits(headers: Headers | undefined): MemberWaits {

@@ -91,7 +91,11 @@ export interface ExpiredLease {
   readonly index: number;
 }
 
-/** The parcel kind for node queries. A parcel is a message that is passed within a process as an object, without being encoded. If a plain status query arrives as a parcel, the response is a parcel too: see {@link NODE_STATUSES}. */
+/**
+ * The parcel kind for node queries. A parcel is a message that is passed within a process as an object,
+ * without being encoded. If a plain status query arrives as a parcel, the response is a parcel too: see
+ * {@link NODE_STATUSES}.
+ */
 export const NODE_QUERIES = new ParcelKind<NodeQuery>(encodeNodeQuery);
 /** The parcel kind for status responses, which lets them be passed within a process without being encoded. */
 export const NODE_STATUSES = new ParcelKind<NodeStatus>(encodeNodeStatus);

@@ -83,11 +83,15 @@ export interface ReadRequest {
   /**
    * Marks reads that may be slow. By default, reads are expected to be short.
    *
-   * - "long": the member queues the reads fairly with other work. It doesn't perform a read that needs several steps, so the gateway must send that read again.
+   * - "long": the member queues the reads fairly with other work. It doesn't perform a read that needs
+   *   several steps, so the gateway must send that read again.
    * - "steps": the request contains one read that is known to need several steps.
    */
   readonly length?: "long" | "steps" | undefined;
-  /** True if the gateway wants a whole range as one large response, which it then fetches in parts. The request must contain only one read, of the kind "slice". */
+  /**
+   * True if the gateway wants a whole range as one large response, which it then fetches in parts. The
+   * request must contain only one read, of the kind "slice".
+   */
   readonly inParts?: boolean;
   /** Asks for a part of an earlier response. The request then contains nothing else. */
   readonly part?: ResponsePartRequest;
@@ -318,7 +322,8 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
   let expectedDuration: ReadRequest["length"];
   if (message.needsSteps) expectedDuration = "steps";
   else if (message.isLong) expectedDuration = "long";
-  const request: ReadRequest = expectedDuration === undefined ? baseRequest : { ...baseRequest, length: expectedDuration };
+  const request: ReadRequest =
+    expectedDuration === undefined ? baseRequest : { ...baseRequest, length: expectedDuration };
   if (message.inParts) return { ...request, inParts: true };
   return message.part ? { ...request, part: responsePartRequestFromWire(message.part) } : request;
 }
@@ -384,7 +389,8 @@ export function decodeLeaseRequest(bytes: Uint8Array): LeaseRequest<LeaseQuery> 
 
 function readToWire({ kind, bytes, caller }: RawRead): quorate.internal.v1.RawRead.$Properties {
   const encodedCaller = caller === undefined ? null : callerToWire(caller);
-  // "slice" is the most common kind of read, so it is handled separately. An object literal with fixed keys is faster than one with a computed key.
+  // "slice" is the most common kind of read, so it is handled separately. An object literal with fixed keys
+  // is faster than one with a computed key.
   if (kind === "slice") return { slice: bytes, caller: encodedCaller };
   return { [kind === "lease-access" ? "leaseAccess" : kind]: bytes, caller: encodedCaller };
 }

@@ -88,7 +88,10 @@ export interface NodeStatus {
   readonly healing?: string;
   /** The state of the witness, as this member sees it. */
   readonly witness?: string;
-  /** The witness keys: the addresses of the objects that half of the current voters may claim, to continue without the other half. Missing if there are none. */
+  /**
+   * The witness keys: the addresses of the objects that half of the current voters may claim, to continue
+   * without the other half. Missing if there are none.
+   */
   readonly witnessObjects?: readonly string[];
   /**
    * The version of the users and roles that the member has applied: see `authVersionOf`. Missing if the

@@ -22,7 +22,10 @@ export class RangeResult {
   }
 }
 
-/** The protobuf field numbers of `ok` and `partial` in the message `Result`, and of `response` and `next` in the message `Partial`. A partial result covers only the beginning of a range. */
+/**
+ * The protobuf field numbers of `ok` and `partial` in the message `Result`, and of `response` and `next` in
+ * the message `Partial`. A partial result covers only the beginning of a range.
+ */
 const OK_FIELD = 1;
 const PARTIAL_FIELD = 3;
 const PARTIAL_RESPONSE_FIELD = 1;

@@ -25,7 +25,10 @@ export interface ResponsePart {
   readonly content: Uint8Array;
 }
 
-/** The value of `neededFrom` which says that no part is needed any more, so that the member drops the whole response. */
+/**
+ * The value of `neededFrom` which says that no part is needed any more, so that the member drops the whole
+ * response.
+ */
 export const ALL_PARTS = 0xffff_ffff;
 
 export function responsePartRequestToWire({

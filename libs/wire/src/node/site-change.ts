@@ -15,7 +15,10 @@ export interface SiteChangeRequest {
    */
   readonly site: string;
   readonly dryRun: boolean;
-  /** The member whose data a failover must use, as named by an earlier dry run. The failover is refused if it would use another member. */
+  /**
+   * The member whose data a failover must use, as named by an earlier dry run. The failover is refused if it
+   * would use another member.
+   */
   readonly source?: string;
 }
 

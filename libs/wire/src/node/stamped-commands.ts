@@ -18,7 +18,10 @@ export interface StampedCommands {
   readonly sequence: number;
   /** The highest sequence number of a message that the client has given up on. */
   readonly givenUp: number;
-  /** How often the leader had discarded its records of all clients, as far as the sender knew. The count is valid within one term, and is part of the epoch in a client's ordering stamp. */
+  /**
+   * How often the leader had discarded its records of all clients, as far as the sender knew. The count is
+   * valid within one term, and is part of the epoch in a client's ordering stamp.
+   */
   readonly generation: number;
   /**
    * The `sequence` of a proposal that must arrive before this one, because it contains earlier writes of the
@@ -46,7 +49,10 @@ export function stampedCommandsFromWire(
  * leader's response has no results for them.
  */
 export interface StaleCommands {
-  /** How often the leader has discarded its records of all clients in this term. See {@link StampedCommands.generation}. */
+  /**
+   * How often the leader has discarded its records of all clients in this term. See
+   * {@link StampedCommands.generation}.
+   */
   readonly generation: number;
   /** Identifies the dropped commands, by indexes into the proposal's `stamps`. */
   readonly stamps: readonly number[];

@@ -18,7 +18,11 @@ const USEFUL_COMPACTION_HISTORY_FRACTION_MIN = 0.05;
 
 const RESERVED_SPACE_FRACTION = 0.15;
 
-/** Returns the store space that is reserved for clients that write little. Gateways refuse heavy writers as soon as the free space has shrunk to this reserve. The leader refuses writes only once half of the reserve is used up. */
+/**
+ * Returns the store space that is reserved for clients that write little. Gateways refuse heavy writers as
+ * soon as the free space has shrunk to this reserve. The leader refuses writes only once half of the reserve
+ * is used up.
+ */
 export function reservedStoreBytes({
   historyBytes,
   freeBytes,

@@ -74,7 +74,11 @@ export interface PeerEnvelope {
   readonly unreadable?: boolean | undefined;
   /** A message about corrupt data, which travels along with the Raft messages. */
   readonly integrity?: IntegrityMessage | undefined;
-  /** Set if the sender has dropped an envelope from the receiver. That happens if the envelope's `incarnation` and `bootNonce` don't fit those that the sender has on record for the receiver. This field holds the values on record. */
+  /**
+   * Set if the sender has dropped an envelope from the receiver. That happens if the envelope's `incarnation`
+   * and `bootNonce` don't fit those that the sender has on record for the receiver. This field holds the
+   * values on record.
+   */
   readonly knownStart?: Pick<PeerEnvelope, "incarnation" | "bootNonce"> | undefined;
 }
 
@@ -144,7 +148,10 @@ export function decodePeerEnvelope(bytes: Uint8Array): PeerEnvelope {
     integrity: decodeIntegrityMessage(wireEnvelope),
     mark: wireEnvelope.mark || undefined,
     knownStart: wireEnvelope.knownStart
-      ? { incarnation: wireEnvelope.knownStart.incarnation ?? 0, bootNonce: wireEnvelope.knownStart.bootNonce ?? 0 }
+      ? {
+          incarnation: wireEnvelope.knownStart.incarnation ?? 0,
+          bootNonce: wireEnvelope.knownStart.bootNonce ?? 0,
+        }
       : undefined,
   };
 }

@@ -91,9 +91,14 @@ const SENDER_ROLES_BY_NODE_OPERATION: Readonly<Record<NodeOperation, readonly Br
   propose: ["gateway"],
   read: ["gateway"],
   lease: ["gateway"],
-  /** Nodes may send this request, because a follower's readiness check asks the leader for its commit index. */
+  /**
+   * Nodes may send this request, because a follower's readiness check asks the leader for its commit index.
+   */
   status: ["gateway", "node", "admin", "backup"],
-  /** Nodes use this operation to compare their hashes. A backup agent uses it to record the hash of the member that it backs up. */
+  /**
+   * Nodes use this operation to compare their hashes. A backup agent uses it to record the hash of the member
+   * that it backs up.
+   */
   maintenance: ["gateway", "node", "backup"],
   /** Nodes ask the leader to record their names and URLs. */
   membership: ["gateway", "node"],
@@ -231,7 +236,9 @@ const GRANTS_BY_SUBJECT: {
     publish(["node", ...GATEWAY_AND_FANOUT_ROLES], `${internal}.ext.all.*`),
     subscribe(["node", ...GATEWAY_AND_FANOUT_ROLES], `${internal}.ext.all.*`),
   ],
-  // The second-to-last token of an inbox subject tells what the inbox receives. `r` is for responses, and `i` is for event feeds. `s` is for the remaining parts of a large request, which are sent after the receiver has accepted the request.
+  // The second-to-last token of an inbox subject tells what the inbox receives. `r` is for responses, and `i`
+  // is for event feeds. `s` is for the remaining parts of a large request, which are sent after the receiver
+  // has accepted the request.
   inbox: ({ api, user }) => [
     subscribe(
       [...GATEWAY_AND_FANOUT_ROLES, ...APPLICATION_ROLES, "backup"],
@@ -295,7 +302,10 @@ export interface BrokerUserOptions {
   readonly inboxPrefix: string;
   /** Returns whether a request that arrived on `subject` may be answered on the subject `reply`. */
   readonly acceptsReply: (reply: string, subject: string) => boolean;
-  /** The broker permissions that the process needs. `probes` are harmless subjects to which it publishes in order to test them. */
+  /**
+   * The broker permissions that the process needs. `probes` are harmless subjects to which it publishes in
+   * order to test them.
+   */
   readonly needs: {
     readonly publish: readonly string[];
     readonly subscribe: readonly string[];
@@ -303,7 +313,11 @@ export interface BrokerUserOptions {
   };
 }
 
-/** Matches the subjects whose names clients control: their inboxes, and event subjects, which contain keys. These subjects don't count as required permissions, so the process doesn't exit if the broker denies a publish to one of them. The permissions for inboxes are still tested by probe messages. */
+/**
+ * Matches the subjects whose names clients control: their inboxes, and event subjects, which contain keys.
+ * These subjects don't count as required permissions, so the process doesn't exit if the broker denies a
+ * publish to one of them. The permissions for inboxes are still tested by probe messages.
+ */
 const CLIENT_CHOSEN_SUBJECT_PATTERN = new RegExp(
   `^(?:${ANONYMOUS_INBOX}|_R_|(?:q|quorate)\\.[^.]+\\.(?:inbox|event))\\.`,
 );

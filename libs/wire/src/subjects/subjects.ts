@@ -182,7 +182,12 @@ const SERVICE_INBOX_PATTERN = new RegExp(`^(?:q|quorate)\\.[^.]+\\.inbox\\.[^.]+
  */
 export function senderOf(subject: string): bigint | undefined {
   const [prefix, , category, from, to, ...extraTokens] = subject.split(".");
-  if (prefix !== "q" || (category !== "raft" && category !== "snap") || to === undefined || extraTokens.length > 0)
+  if (
+    prefix !== "q" ||
+    (category !== "raft" && category !== "snap") ||
+    to === undefined ||
+    extraTokens.length > 0
+  )
     return undefined;
   return from !== undefined && /^[0-9a-f]{1,16}$/.test(from) ? parseHexId(from) : undefined;
 }
@@ -209,5 +214,7 @@ export function hasOneReceiver(subject: string): boolean {
  */
 export function isWatchStream(subject: string): boolean {
   const [prefix, , category, watchSubjectKind] = subject.split(".");
-  return prefix === "q" && category === "watch" && (watchSubjectKind === "to" || watchSubjectKind === "stream");
+  return (
+    prefix === "q" && category === "watch" && (watchSubjectKind === "to" || watchSubjectKind === "stream")
+  );
 }

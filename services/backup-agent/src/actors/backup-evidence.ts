@@ -34,7 +34,10 @@ type BackupPosition = Pick<BackupRecord, "revision" | "appliedIndex">;
  * that the agent can't see.
  */
 const LEADER_UNSEEN_MS = 10_000;
-/** The maximum number of recorded observations of the cluster's revision. This is five hours at one observation per second. Above the limit, the list is thinned out by half. */
+/**
+ * The maximum number of recorded observations of the cluster's revision. This is five hours at one
+ * observation per second. Above the limit, the list is thinned out by half.
+ */
 const OBSERVATIONS_MAX = 18_000;
 
 /** Tracks the evidence that the cluster is backed up. All times are monotonic. */
@@ -42,9 +45,15 @@ export class BackupEvidence {
   #trackingStartedAt: number;
   #lastMemberResponseAt = -Infinity;
   #leaderSeenAt = -Infinity;
-  /** The cluster's revision over time, oldest first. Only surveys (queries of all members' status) that were up to date are recorded. Of the revisions that are already in a backup, only the newest is kept. */
+  /**
+   * The cluster's revision over time, oldest first. Only surveys (queries of all members' status) that were
+   * up to date are recorded. Of the revisions that are already in a backup, only the newest is kept.
+   */
   #observations: { readonly at: number; readonly revision: number }[] = [];
-  /** The backup history (the backups of one cluster in the target) to which the observations belong. `reached` is the newest revision and log index that could ever be restored from that history. */
+  /**
+   * The backup history (the backups of one cluster in the target) to which the observations belong. `reached`
+   * is the newest revision and log index that could ever be restored from that history.
+   */
   #history: { readonly id: string | undefined; reached: BackupPosition | undefined } | undefined;
   #clusterMatchesBackupHistory = false;
   #lastViewHadLeader = false;
@@ -65,7 +74,10 @@ export class BackupEvidence {
     this.#clusterMatchesBackupHistory = false;
   }
 
-  /** True if the running cluster may be a different cluster than the one whose backups the catalog lists as its own. Judged by the last survey that saw a leader. */
+  /**
+   * True if the running cluster may be a different cluster than the one whose backups the catalog lists as
+   * its own. Judged by the last survey that saw a leader.
+   */
   get isHistoryMismatch(): boolean {
     return this.#leaderSeenAt > -Infinity && !this.#clusterMatchesBackupHistory;
   }
@@ -111,7 +123,8 @@ export class BackupEvidence {
   get unconfirmedReason(): UnconfirmedReason | undefined {
     const { clock, listingFault, targetFault } = this.dependencies;
     const oldestAcceptableTime = clock.now() - LEADER_UNSEEN_MS;
-    if (this.#lastMemberResponseAt <= oldestAcceptableTime) return { reason: "no-member", text: "no member answers" };
+    if (this.#lastMemberResponseAt <= oldestAcceptableTime)
+      return { reason: "no-member", text: "no member answers" };
     if (this.#leaderSeenAt <= oldestAcceptableTime) {
       const text = this.#lastViewHadLeader
         ? "the members that answer lag, or are no quorum"
@@ -136,7 +149,9 @@ export class BackupEvidence {
   get isLagUnknown(): boolean {
     const { newestRestorable } = this.dependencies.catalog;
     return (
-      newestRestorable?.isLeaderless === true && this.#lastBackedUpObservationIndex() < 0 && this.#observations.length > 0
+      newestRestorable?.isLeaderless === true &&
+      this.#lastBackedUpObservationIndex() < 0 &&
+      this.#observations.length > 0
     );
   }
 

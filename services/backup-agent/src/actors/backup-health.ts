@@ -41,7 +41,10 @@ export class BackupHealth {
    * monotonic.
    */
   #stalledStoreRequest: { readonly since: number; reportAt: number; readonly reason: string } | undefined;
-  /** The monotonic time from which the age of the backups is measured: that of the last backup, or of the moment at which this agent became active. */
+  /**
+   * The monotonic time from which the age of the backups is measured: that of the last backup, or of the
+   * moment at which this agent became active.
+   */
   #latenessMeasuredFrom: number;
   /**
    * The monotonic time of the newest backup that was already in the store when this agent started. Lateness
@@ -118,7 +121,10 @@ export class BackupHealth {
     this.#existingBackupAt = clock.now() - Math.max(0, wall.wallNow() - createdAt);
   }
 
-  /** Records a successful backup, which contains everything that the cluster had `stateAgeMs` milliseconds ago. */
+  /**
+   * Records a successful backup, which contains everything that the cluster had `stateAgeMs` milliseconds
+   * ago.
+   */
   recordSuccess(stateAgeMs: number): void {
     const { clock, wall } = this.dependencies;
     // The segments of a continuous backup are still written while a full backup runs, so a later success may

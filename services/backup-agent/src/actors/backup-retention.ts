@@ -80,7 +80,8 @@ export class BackupRetention {
     this.#lastLeftoverCleanupAt = clock.now();
     try {
       const deletedLeftoverCount = await repository.sweep(wall.wallNow());
-      if (deletedLeftoverCount > 0) logger.info("deleted data of unfinished backups", { count: deletedLeftoverCount });
+      if (deletedLeftoverCount > 0)
+        logger.info("deleted data of unfinished backups", { count: deletedLeftoverCount });
     } catch (error) {
       logger.warn("data of unfinished backups could not be deleted", { reason: messageOf(error) });
     }

@@ -31,7 +31,12 @@ import { hasOutgrownBase, KEPT_IN_PLACE_REASON, lastRecoveryTime } from "./strea
 import type { TargetGuard } from "./target-guard";
 
 export interface BackupRunOptions extends EncryptionChoice {
-  /** Set if the agent has previously backed up another cluster, and the current cluster was not restored or recovered from that one. This happens when a member starts on an empty disk. A backup of the new, nearly empty cluster would be harmful, because a restore would choose it. So the current cluster is not backed up while its revision is lower than that of every backup of the other cluster. */
+  /**
+   * Set if the agent has previously backed up another cluster, and the current cluster was not restored or
+   * recovered from that one. This happens when a member starts on an empty disk. A backup of the new, nearly
+   * empty cluster would be harmful, because a restore would choose it. So the current cluster is not backed
+   * up while its revision is lower than that of every backup of the other cluster.
+   */
   readonly isUnrelated?: boolean | undefined;
 }
 
@@ -49,7 +54,10 @@ export interface BackupRunDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly tracer: Tracer;
-  /** Returns a function that chooses the continuous-backup stream for a new full backup. Set only if continuous backup is enabled. */
+  /**
+   * Returns a function that chooses the continuous-backup stream for a new full backup. Set only if
+   * continuous backup is enabled.
+   */
   readonly prepareStreamChoice?: (() => ChooseStream) | undefined;
 }
 
@@ -127,10 +135,11 @@ export class BackupRun {
     for (let attempt = 1; ;) {
       if (signal.aborted) throw new BackupAbortedError();
       try {
-        const { view, backupsBeforeView: backupsBeforeSurvey, chooseStream } = await this.#awaitUpToDateView(
-          runStartedAt,
-          control,
-        );
+        const {
+          view,
+          backupsBeforeView: backupsBeforeSurvey,
+          chooseStream,
+        } = await this.#awaitUpToDateView(runStartedAt, control);
         const { isCurrent } = view;
         const { branch } = catalog.ownHistory!;
         const { newestRestorable } = catalog;
@@ -199,7 +208,9 @@ export class BackupRun {
     chooseStream: ChooseStream | undefined;
   }> {
     const { catalog, tracker, clock } = this.dependencies;
-    // The log index that a member must reach is the highest acknowledged index at the first survey. It isn't updated by later surveys, because under load the followers would never catch up with it. One such index is kept for each voter set, because a member that is replaying its log may report an earlier voter set.
+    // The log index that a member must reach is the highest acknowledged index at the first survey. It isn't
+    // updated by later surveys, because under load the followers would never catch up with it. One such index
+    // is kept for each voter set, because a member that is replaying its log may report an earlier voter set.
     const targetIndexByVoters = new Map<string, number>();
     for (;;) {
       const backupsBeforeSurvey = new Set(catalog.backups);
@@ -274,12 +285,16 @@ export class BackupRun {
       return this.#logFallbackToFullBackup("the cluster's revision is older than the last backup");
     if (parent.encryption?.keyId !== this.dependencies.repository.key?.id)
       return this.#logFallbackToFullBackup("the last backup has another encryption key");
-    // The parent's `endDigest` is the hash of the events of its last revision. Without that hash, a rollback of the cluster since the parent backup would go unnoticed, and the backup chain would mix two diverged histories.
+    // The parent's `endDigest` is the hash of the events of its last revision. Without that hash, a rollback
+    // of the cluster since the parent backup would go unnoticed, and the backup chain would mix two diverged
+    // histories.
     if (parent.label !== undefined && parent.endDigest === undefined)
       return this.#logFallbackToFullBackup("the lineage of the last backup is lost");
     if (lastRecoveryTime(view.lineage) > lastRecoveryTime(parent.lineage))
       return this.#logFallbackToFullBackup(KEPT_IN_PLACE_REASON);
-    /** The parent's place in its chain of backups, or `undefined` if no complete chain leads to the parent. */
+    /**
+     * The parent's place in its chain of backups, or `undefined` if no complete chain leads to the parent.
+     */
     const parentChainLink = chainLinksById(catalog.backups).get(parent.id);
     if (parentChainLink === undefined)
       return this.#logFallbackToFullBackup("a backup that the last one continues is missing");

@@ -95,7 +95,10 @@ const WAITING_NOTICE_INTERVAL_MS = 30_000;
  */
 const UNSCHEDULED_RUN_INTERVAL_MS = 60_000;
 
-/** What the scheduler can run. "opening" is the first listing of the backup target, and "remove" removes expired backups. */
+/**
+ * What the scheduler can run. "opening" is the first listing of the backup target, and "remove" removes
+ * expired backups.
+ */
 type RunKind = DueRun | "opening" | "remove";
 
 /**
@@ -244,7 +247,8 @@ export class BackupScheduler {
       return "full";
     }
     const dueRun = dueRuns.due(wall.wallNow());
-    if (continuous === undefined) return dueRun === "full" || !allowsUnscheduledRun ? dueRun : (this.#repairRun() ?? dueRun);
+    if (continuous === undefined)
+      return dueRun === "full" || !allowsUnscheduledRun ? dueRun : (this.#repairRun() ?? dueRun);
     if (dueRun !== "full" || !continuous.endsWithFull) return dueRun;
     dueRuns.recordSuccess(dueRun, wall.wallNow());
     return undefined;
@@ -280,7 +284,9 @@ export class BackupScheduler {
   }
 
   /**
-   * Switches to the new encryption key, if there is one. The backup store is then listed again, as if the agent had started with the new key file. A backup with a former key is never the parent of an incremental backup. Retention removes such a backup only if the key file still contains that key.
+   * Switches to the new encryption key, if there is one. The backup store is then listed again, as if the
+   * agent had started with the new key file. A backup with a former key is never the parent of an incremental
+   * backup. Retention removes such a backup only if the key file still contains that key.
    *
    * @returns False while a continuous-backup segment or a merge of segments still uses the old key.
    */
@@ -353,8 +359,19 @@ export class BackupScheduler {
   }
 
   async #backUp({ kind, notify, trace, bytesPerSecond }: BackupRequest, isRequested = false): Promise<void> {
-    const { run: backupRun, monitor, dueRuns, timestamps, health, abort, clock, wall, logger, metrics, publish } =
-      this.dependencies;
+    const {
+      run: backupRun,
+      monitor,
+      dueRuns,
+      timestamps,
+      health,
+      abort,
+      clock,
+      wall,
+      logger,
+      metrics,
+      publish,
+    } = this.dependencies;
     const startedAt = clock.now();
     const wallStartedAt = wall.wallNow();
     publish("started", { kind });
@@ -440,6 +457,8 @@ export class BackupScheduler {
 
   #startTrace(name: "backup" | "verify", parent?: TraceContext): Span | undefined {
     const spanKind = name === "backup" && parent !== undefined ? "server" : "internal";
-    return this.dependencies.tracer.startRequest(`backup-agent ${name}`, parent, undefined, { kind: spanKind });
+    return this.dependencies.tracer.startRequest(`backup-agent ${name}`, parent, undefined, {
+      kind: spanKind,
+    });
   }
 }

@@ -41,7 +41,10 @@ export interface BackupWriteOptions {
    * stream.
    */
   readonly parent?: BackupRecord | undefined;
-  /** The id of the continuous backup's stream (its unbroken sequence of backups), if this backup belongs to one. */
+  /**
+   * The id of the continuous backup's stream (its unbroken sequence of backups), if this backup belongs to
+   * one.
+   */
   readonly stream: string | undefined;
   /** The branch of the cluster's backup history. A new branch begins after each rollback of the cluster. */
   readonly branch: Branch;
@@ -64,7 +67,11 @@ export interface RunControl {
   readonly bytesPerSecond?: number | undefined;
 }
 
-/** A segment of a continuous backup omits the revision timestamps that are within this many milliseconds of its creation time. They are redundant, because the creation time already tells when the segment's last revision was current. */
+/**
+ * A segment of a continuous backup omits the revision timestamps that are within this many milliseconds of
+ * its creation time. They are redundant, because the creation time already tells when the segment's last
+ * revision was current.
+ */
 const REDUNDANT_TIMESTAMP_MS = 500;
 
 /** The agent or the command was stopped during the backup. */
@@ -136,7 +143,9 @@ export class BackupWriter {
         progressReport.phase === "verify"
           ? [progressReport.bytes, writtenBytes]
           : [stateReader.bytesRead, since ? 0 : stateReader.storedBytes];
-      progress(totalBytes === 0 ? progressReport : { ...progressReport, share: Math.min(1, doneBytes / totalBytes) });
+      progress(
+        totalBytes === 0 ? progressReport : { ...progressReport, share: Math.min(1, doneBytes / totalBytes) },
+      );
     };
     try {
       const chunks = unlessAborted(stateReader.chunks(), signal);

@@ -41,7 +41,10 @@ export interface ContinuousBackupDependencies {
 
 /** The position up to which the current continuous-backup stream has been written. */
 interface ActiveStreamEnd extends StreamEnd {
-  /** A hash of the events of the last revision at this position. Like `metaDigest`, it is filled in later, because a stream begins before its first full backup has been read. */
+  /**
+   * A hash of the events of the last revision at this position. Like `metaDigest`, it is filled in later,
+   * because a stream begins before its first full backup has been read.
+   */
   endDigest?: string | undefined;
   /** A digest of users, roles, members and other metadata. `undefined` until it is known. */
   metaDigest?: string;
@@ -50,7 +53,10 @@ interface ActiveStreamEnd extends StreamEnd {
    * a log entry but needs no segment.
    */
   checkedIndex: number;
-  /** The number of keys added minus the number of keys deleted, since the revision `sinceRevision`. That is the revision of the full backup with which this agent began the stream. */
+  /**
+   * The number of keys added minus the number of keys deleted, since the revision `sinceRevision`. That is
+   * the revision of the full backup with which this agent began the stream.
+   */
   readonly addedKeys?: { readonly sinceRevision: number; readonly count: number } | undefined;
 }
 
@@ -143,7 +149,8 @@ export class ContinuousBackup {
       starts,
       checkedIndex: appliedIndex,
     };
-    // The stream is marked as restorable now, and not only at the next call of `step`. A verification may find the backup chain broken before that call, and this must still be reported as a loss.
+    // The stream is marked as restorable now, and not only at the next call of `step`. A verification may
+    // find the backup chain broken before that call, and this must still be reported as a loss.
     if (chainToStreamEnd(catalog.backups, this.#streamEnd) !== undefined)
       this.#lastRestorableStreamId = streamIdentity.stream;
   }
@@ -168,7 +175,9 @@ export class ContinuousBackup {
     const followsRecentFullBackup = now - lastFullBackupAt < 5 * FULL_BACKUP_BACKOFF_MS.max;
     this.#lastFullBackupAttempt = {
       at: now,
-      waitMs: followsRecentFullBackup ? Math.min(2 * waitMs, FULL_BACKUP_BACKOFF_MS.max) : FULL_BACKUP_BACKOFF_MS.min,
+      waitMs: followsRecentFullBackup
+        ? Math.min(2 * waitMs, FULL_BACKUP_BACKOFF_MS.max)
+        : FULL_BACKUP_BACKOFF_MS.min,
     };
     if (this.#streamEnd === undefined) return this.#noStreamReason;
     if (chain === undefined && this.#lastRestorableStreamId === this.#streamEnd.stream) {
@@ -186,7 +195,9 @@ export class ContinuousBackup {
    * state.
    */
   prepareStreamChoice(): (view: ClusterView, stateReader: MemberStateReader, branch: Branch) => string {
-    // The stream's end is captured before the survey (the query of the members' status). More segments may be written after the survey. If the survey were compared with those segments, the cluster would seem to have lost writes.
+    // The stream's end is captured before the survey (the query of the members' status). More segments may be
+    // written after the survey. If the survey were compared with those segments, the cluster would seem to
+    // have lost writes.
     const streamEndBeforeSurvey = this.#streamEnd;
     return (view, { revision, appliedIndex }, branch) => {
       this.#abandonIfBroken(

@@ -17,7 +17,10 @@ export type DueRun = BackupKind | "verify";
  * are read from the backups.
  */
 export class DueRuns {
-  /** The time of the last full backup. This and the next two times are milliseconds since 1970, and 0 means never. */
+  /**
+   * The time of the last full backup. This and the next two times are milliseconds since 1970, and 0 means
+   * never.
+   */
   #lastFullBackupAt = 0;
   #lastBackupAt = 0;
   #lastVerificationAt = 0;

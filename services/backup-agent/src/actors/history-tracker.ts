@@ -53,9 +53,17 @@ const FORK_POINTS_MAX = 16;
 
 export class HistoryTracker {
   #pendingTrackCall: Promise<unknown> = Promise.resolve();
-  /** Identifies the last comparison that found a backup's events to match the cluster's. It consists of the backup id, the cluster's revision and the effect hash. While these stay the same, the comparison isn't repeated. */
+  /**
+   * Identifies the last comparison that found a backup's events to match the cluster's. It consists of the
+   * backup id, the cluster's revision and the effect hash. While these stay the same, the comparison isn't
+   * repeated.
+   */
   #lastComparisonKey = "";
-  /** The last backup that the cluster was proven to continue, with the members' latest process starts at the time of that proof. Later rollback checks try these starts before those stored in the backup, because the members that the backup lists may have been replaced since. */
+  /**
+   * The last backup that the cluster was proven to continue, with the members' latest process starts at the
+   * time of that proof. Later rollback checks try these starts before those stored in the backup, because the
+   * members that the backup lists may have been replaced since.
+   */
   #lastProvenBackup: (ObservedState & Pick<BackupRecord, "id">) | undefined;
 
   constructor(private readonly dependencies: HistoryTrackerDependencies) {}
@@ -132,7 +140,9 @@ export class HistoryTracker {
   ): Promise<boolean | undefined> {
     const lastBackup = history?.backups.at(-1);
     if (lastBackup === undefined) return true;
-    // If the last backup in this history comes from another cluster, then the running cluster was restored or recovered from that cluster. The running cluster has no backups of its own yet, so no rollback can be detected.
+    // If the last backup in this history comes from another cluster, then the running cluster was restored or
+    // recovered from that cluster. The running cluster has no backups of its own yet, so no rollback can be
+    // detected.
     if (
       !isSameCluster(
         { clusterId: lastBackup.clusterId, mark: (lastBackup.lineage ?? lastBackup.label)?.mark },

@@ -34,8 +34,8 @@ export class RevisionTimestamps {
    * Records the cluster's current revision with a timestamp. While the revision stays the same, only the
    * first and the last timestamp of that revision are kept.
    *
-   * @param wallTimeMs Milliseconds since 1970. The time may be earlier than the previous timestamp if the clock was
-   *   set back. The restore handles that case.
+   * @param wallTimeMs Milliseconds since 1970. The time may be earlier than the previous timestamp if the
+   *   clock was set back. The restore handles that case.
    */
   add(wallTimeMs: number, view: ClusterView): void {
     this.clearIfDiverged(view);

@@ -29,7 +29,10 @@ export interface SegmentMergerDependencies {
   readonly randomIdSuffix: () => string;
 }
 
-/** How long a segment of a continuous backup stays in the store after it was merged into a larger backup, in milliseconds. The delay is longer than a listing of the store takes, so that no listing misses both. */
+/**
+ * How long a segment of a continuous backup stays in the store after it was merged into a larger backup, in
+ * milliseconds. The delay is longer than a listing of the store takes, so that no listing misses both.
+ */
 const REMOVAL_DELAY_MS = 30_000;
 
 /**
@@ -42,7 +45,10 @@ const REMOVAL_DELAY_MS = 30_000;
  */
 export class SegmentMerger {
   #runningMergeRound: Promise<void> | undefined;
-  /** The ids of the backups that were already merged into larger backups when the last merge round ended, and the time at which it ended. The next round removes these backups. */
+  /**
+   * The ids of the backups that were already merged into larger backups when the last merge round ended, and
+   * the time at which it ended. The next round removes these backups.
+   */
   #redundantAtLastRound = { ids: new Set<string>(), at: -Infinity };
 
   constructor(private readonly dependencies: SegmentMergerDependencies) {}
@@ -58,7 +64,8 @@ export class SegmentMerger {
    */
   startRoundIfDue(): void {
     const { catalog, clock, signal } = this.dependencies;
-    if (this.#runningMergeRound !== undefined || signal.aborted || catalog.runningCluster === undefined) return;
+    if (this.#runningMergeRound !== undefined || signal.aborted || catalog.runningCluster === undefined)
+      return;
     if (clock.now() - this.#redundantAtLastRound.at < REMOVAL_DELAY_MS) return;
     if (catalog.mergedSegments.size === 0 && this.#planNextMerge().length === 0) return;
     this.#runningMergeRound = this.#runMergeRound().finally(() => (this.#runningMergeRound = undefined));

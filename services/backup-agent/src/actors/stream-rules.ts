@@ -61,7 +61,11 @@ export function hasLostWrites(
   return hasLostEntries || hasLostRevisions;
 }
 
-/** The logged reason for a full backup after a split brain in which this cluster was chosen over the competing cluster. A restore looks at the newest backups to decide which cluster won. So even an idle cluster must record the choice in a new backup. */
+/**
+ * The logged reason for a full backup after a split brain in which this cluster was chosen over the competing
+ * cluster. A restore looks at the newest backups to decide which cluster won. So even an idle cluster must
+ * record the choice in a new backup.
+ */
 export const KEPT_IN_PLACE_REASON = "the cluster was kept in place of another one since the last backup";
 
 /**

@@ -40,7 +40,10 @@ export class TargetGuard {
    * checked against the backups that the members remember.
    */
   #knownFullIds: readonly string[] | undefined;
-  /** The number of permits from `permitLoss` that are still held. While it is above 0, lost backups are tolerated. */
+  /**
+   * The number of permits from `permitLoss` that are still held. While it is above 0, lost backups are
+   * tolerated.
+   */
   #lossPermitCount = 0;
 
   constructor(
@@ -102,7 +105,10 @@ export class TargetGuard {
   }
 
   /**
-   * Makes the members remember the backup target of a standby agent, so that a later loss of its backups is detected. A standby agent loads no catalog, so the directory is listed here. The directory is registered only if it contains backups, which shows that it is a network share. An empty directory may be local to this machine, and may rightly still be empty when the agent becomes active.
+   * Makes the members remember the backup target of a standby agent, so that a later loss of its backups is
+   * detected. A standby agent loads no catalog, so the directory is listed here. The directory is registered
+   * only if it contains backups, which shows that it is a network share. An empty directory may be local to
+   * this machine, and may rightly still be empty when the agent becomes active.
    *
    * @returns False if the directory has no full backups yet, so the caller should try again soon.
    * @throws {BlobStoreError}
@@ -112,7 +118,8 @@ export class TargetGuard {
     const { repository, source } = this.dependencies;
     if (isRemoteTarget(this.access.target)) return true;
     const wantsTimestamps = (): boolean => false;
-    const isAlreadyLoaded = (): boolean => true; // treats every backup as already loaded, so that no manifest is read
+    // Treats every backup as already loaded, so that no manifest is read.
+    const isAlreadyLoaded = (): boolean => true;
     const { listing } = await repository.loadAll(wantsTimestamps, isAlreadyLoaded);
     const ids = [...listing.keys()];
     if (fullBackupIdsToRemember(ids).length === 0) return false;

@@ -29,7 +29,10 @@ export interface TargetMonitorDependencies {
   readonly signal: AbortSignal;
 }
 
-/** The time between two listings of the backup target, in milliseconds. The manual promises how soon lost backups are noticed, and that promise depends on this value and on `LISTING_STALE_MS`. */
+/**
+ * The time between two listings of the backup target, in milliseconds. The manual promises how soon lost
+ * backups are noticed, and that promise depends on this value and on `LISTING_STALE_MS`.
+ */
 const LISTING_INTERVAL_MS = 60_000;
 /** A listing that is older than this no longer counts as evidence that the backups exist. */
 const LISTING_STALE_MS = 2 * LISTING_INTERVAL_MS;
@@ -59,7 +62,10 @@ export class TargetMonitor {
   #listingFailure: { readonly reason: string; readonly reportedAt: number } | undefined;
   /** The ids of other clusters' backup histories about which a warning has been logged. */
   readonly #loggedForeignIds = new Set<string>();
-  /** The ids of other clusters' backup histories that have already caused this cluster to make an extra backup. Each history causes only one: see `takeNewerForeignCluster`. */
+  /**
+   * The ids of other clusters' backup histories that have already caused this cluster to make an extra
+   * backup. Each history causes only one: see `takeNewerForeignCluster`.
+   */
   readonly #handledForeignIds = new Set<string>();
 
   constructor(private readonly dependencies: TargetMonitorDependencies) {
@@ -109,7 +115,10 @@ export class TargetMonitor {
     return newerForeignHistories.length > 0;
   }
 
-  /** Starts a check of the backup target if one is due. With `isUrgent`, the shorter interval between checks applies. */
+  /**
+   * Starts a check of the backup target if one is due. With `isUrgent`, the shorter interval between checks
+   * applies.
+   */
   tick(isUrgent: boolean): void {
     const { clock, signal } = this.dependencies;
     const waitMs =

@@ -133,7 +133,8 @@ export class Verification {
         catalog.backups.find(({ id }) => id === firstOrLastBackup.id) ??
         catalog.backups.find(
           (candidate) =>
-            isSameStream(candidate, firstOrLastBackup) && candidate.appliedIndex >= firstOrLastBackup.appliedIndex,
+            isSameStream(candidate, firstOrLastBackup) &&
+            candidate.appliedIndex >= firstOrLastBackup.appliedIndex,
         );
       if (backup !== undefined)
         catalog.markUnusable(
@@ -207,7 +208,8 @@ export class Verification {
     );
     const previousBackup = earlierBackups.at(-1);
     const chainLinks = chainLinksById(backups);
-    // Looks for a gap in the continuous backup. Retention can't cause a gap, because it removes a chain's backups newest first. So if incremental backups exist after a gap, a backup was lost.
+    // Looks for a gap in the continuous backup. Retention can't cause a gap, because it removes a chain's
+    // backups newest first. So if incremental backups exist after a gap, a backup was lost.
     const previousFullBackup = earlierBackups.findLast(
       (backup) => backup.kind === "full" && isSameStream(backup, fullBackup),
     );
@@ -228,7 +230,8 @@ export class Verification {
     )
       return false;
     if (!chainLinks.has(previousBackup.id)) return false;
-    // A full backup includes old revisions, back to its compact revision. So the full backup is restored at the earlier chain's last revision. That gives the hash which the earlier chain must have.
+    // A full backup includes old revisions, back to its compact revision. So the full backup is restored at
+    // the earlier chain's last revision. That gives the hash which the earlier chain must have.
     const hash =
       compactRevision <= previousBackup.revision && previousBackup.revision <= revision
         ? await this.#restore(

@@ -60,7 +60,8 @@ export class MemberSource {
    */
   async survey(): Promise<ClusterView> {
     const statuses = await withSourceErrors(this.#stateSource.survey());
-    // Corrupt members are ignored, unless all responding members are corrupt. A corrupt member may be ahead of the others, but no backup is made from it.
+    // Corrupt members are ignored, unless all responding members are corrupt. A corrupt member may be ahead
+    // of the others, but no backup is made from it.
     const readableStatuses = statuses.filter((status) => readableMembers([status]).length > 0);
     const relevantStatuses = readableStatuses.length > 0 ? readableStatuses : statuses;
     const mostUpToDateStatus = relevantStatuses.reduce((best, other) =>
@@ -145,12 +146,15 @@ export class MemberSource {
     sinceIndex?: number,
     bytesPerSecond?: number,
   ): Promise<MemberStateReader> {
-    // The previous backup's last revision is read again, so that its events can be compared with the hash in that backup. `since` is at least 1, because 0 would request the whole state. Skipping revision 1 loses nothing, because it has no events.
+    // The previous backup's last revision is read again, so that its events can be compared with the hash in
+    // that backup. `since` is at least 1, because 0 would request the whole state. Skipping revision 1 loses
+    // nothing, because it has no events.
     const filter = {
       since: previousBackup === undefined ? 0 : Math.max(1, previousBackup.revision - 1),
       sinceIndex,
     };
-    const limitedBytesPerSecond = bytesPerSecond && Math.min(bytesPerSecond, this.bytesPerSecondMax ?? Infinity);
+    const limitedBytesPerSecond =
+      bytesPerSecond && Math.min(bytesPerSecond, this.bytesPerSecondMax ?? Infinity);
     const { member, chunks } = await withSourceErrors(
       this.#stateSource.open(statuses, filter, appliedIndex, limitedBytesPerSecond),
     );

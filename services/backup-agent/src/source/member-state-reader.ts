@@ -32,14 +32,20 @@ export class MemberStateReader implements Disposable {
    */
   bytesRead = 0;
   readonly #metadataChanges = new MetadataChanges();
-  /** The hash of the events of this state's last revision, by which the next backup checks that it continues this one. */
+  /**
+   * The hash of the events of this state's last revision, by which the next backup checks that it continues
+   * this one.
+   */
   readonly #endDigest: RevisionDigest;
   /**
    * The hash of the events at the previous backup's last revision. Set only if the member resends that
    * revision, so that the events can be compared with the backup.
    */
   readonly #overlapDigest: RevisionDigest | undefined;
-  /** The rows that were read only for the comparison with the previous backup, and are left out of the new backup. */
+  /**
+   * The rows that were read only for the comparison with the previous backup, and are left out of the new
+   * backup.
+   */
   readonly #skippedOverlap = { rows: 0, bytes: 0 };
   /** The number of keys. For an incremental backup, the change in that number since the previous backup. */
   #keyCount = 0;

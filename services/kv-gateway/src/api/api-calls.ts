@@ -31,7 +31,10 @@ export interface ApiCallsDependencies {
   readonly listener?: CallListener;
 }
 
-/** The bytes that etcd adds to a request, by wrapping it for Raft, before it checks the size limit. The gateway adds the same number, so that both reject the same requests. */
+/**
+ * The bytes that etcd adds to a request, by wrapping it for Raft, before it checks the size limit. The
+ * gateway adds the same number, so that both reject the same requests.
+ */
 export const PROPOSAL_OVERHEAD_BYTES = 24;
 
 const NOTHING_TO_CANCEL: Abandonable = { abandon: () => undefined };
@@ -129,7 +132,8 @@ export class ApiCalls {
   #createTraced<K extends CallKind>(fields: RoutedCallFields<K>, requestTrace: CallTrace): RoutedCall<K> {
     const { listener, tracer } = this.dependencies;
     const spanName = SPAN_NAMES[fields.kind];
-    const stepSpan = spanName === requestTrace.name ? undefined : tracer.startSpan(spanName, requestTrace.context);
+    const stepSpan =
+      spanName === requestTrace.name ? undefined : tracer.startSpan(spanName, requestTrace.context);
     const { context: traceContext } = stepSpan ?? requestTrace;
     const call = new RoutedCall({
       ...fields,
@@ -137,7 +141,8 @@ export class ApiCalls {
       listener: {
         valuesRewritten: (write, values) => listener?.valuesRewritten?.(write, values),
         ended: (endedCall, outcome) => {
-          // Calls are sent to a member in batches, and the member adds its spans to the trace of only one call in the batch. Every other traced call in the batch gets a link to that trace.
+          // Calls are sent to a member in batches, and the member adds its spans to the trace of only one
+          // call in the batch. Every other traced call in the batch gets a link to that trace.
           const batchContext = endedCall.attempt?.trace ?? traceContext;
           if (batchContext !== traceContext)
             tracer.startSpan("shared batch", traceContext, undefined, { links: [batchContext] })?.end();

@@ -41,7 +41,11 @@ const ROOT_PERMISSION: KeyPermission = {
   rangeEnd: Uint8Array.of(0),
 };
 
-/** The auth changes that can invalidate a caller's login. The response to such a change is delayed until all members have applied it. The reason is that the `Status` call checks logins against whichever member it queries. */
+/**
+ * The auth changes that can invalidate a caller's login. The response to such a change is delayed until all
+ * members have applied it. The reason is that the `Status` call checks logins against whichever member it
+ * queries.
+ */
 const LOGIN_INVALIDATING_ACTIONS: ReadonlySet<AuthCommand["action"]> = new Set([
   "enable",
   "user-delete",
@@ -181,7 +185,10 @@ export class AuthApi {
         return false;
       };
       if (rejectIfRateLimited()) return undefined;
-      const verifyPassword = (authStateOrFailure: AuthSnapshot | RequestFailure, isAuthStateCurrent = true): void => {
+      const verifyPassword = (
+        authStateOrFailure: AuthSnapshot | RequestFailure,
+        isAuthStateCurrent = true,
+      ): void => {
         if ("code" in authStateOrFailure) return done({ kind: "failed", failure: authStateOrFailure });
         const { state } = authStateOrFailure.access;
         if (!state.isEnabled) return fail(done, "auth-not-enabled");
@@ -269,7 +276,11 @@ export class AuthApi {
       });
   }
 
-  /** Issues an auth token. If the cluster has no key for signing tokens yet, a key is first set through the Raft log. A restored cluster has no such key: its members must start with identical states, so they can't each generate a random key. */
+  /**
+   * Issues an auth token. If the cluster has no key for signing tokens yet, a key is first set through the
+   * Raft log. A restored cluster has no such key: its members must start with identical states, so they can't
+   * each generate a random key.
+   */
   #issueToken(
     { access, header }: AuthSnapshot,
     user: User,
@@ -278,7 +289,8 @@ export class AuthApi {
   ): void {
     const { view: authView, tokens, randomTokenKey } = this.dependencies;
     if (access.state.tokenKey !== "") {
-      // Detects a login from the web UI: it comes over HTTP, with the special token `HEALTH_IS_ENOUGH`. Such a login gets a session token, which must stay invalid after a logout even if all gateways restart.
+      // Detects a login from the web UI: it comes over HTTP, with the special token `HEALTH_IS_ENOUGH`. Such
+      // a login gets a session token, which must stay invalid after a logout even if all gateways restart.
       const isSession = context.token === HEALTH_IS_ENOUGH && context.client?.protocol === "http";
       const tokenOrFailureCode = tokens.issue(access.state, user, { isSession });
       if (typeof tokenOrFailureCode === "string") return fail(done, tokenOrFailureCode);

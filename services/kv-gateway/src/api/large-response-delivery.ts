@@ -17,9 +17,12 @@ const NO_MEMORY_MESSAGE =
   "Use gRPC for such requests, or raise --memory-limit";
 
 /**
- * Schedules multi-part responses so that they share memory fairly. A member reads a response only when its parts are fetched, so a waiting response costs little. A response waits without a time limit, because it may belong to a write that has already taken effect.
+ * Schedules multi-part responses so that they share memory fairly. A member reads a response only when its
+ * parts are fetched, so a waiting response costs little. A response waits without a time limit, because it
+ * may belong to a write that has already taken effect.
  *
- * Clients that read large ranges slowly may hold all of `budget`, the gateway's memory for large responses. So streamed parts have memory of their own, and so have the responses to writes.
+ * Clients that read large ranges slowly may hold all of `budget`, the gateway's memory for large responses.
+ * So streamed parts have memory of their own, and so have the responses to writes.
  */
 export class LargeResponseDelivery {
   /**
@@ -32,7 +35,9 @@ export class LargeResponseDelivery {
   /** The memory for joining the response to a write while `budget` has no room for it. */
   readonly #joinedWriteBudget: ResponseBudget;
 
-  /** @param joinedBytesMax A response up to this size is joined into one buffer even if it exceeds the budget. */
+  /**
+   * @param joinedBytesMax A response up to this size is joined into one buffer even if it exceeds the budget.
+   */
   constructor(
     private readonly budget: ResponseBudget,
     private readonly joinedBytesMax: number,
@@ -50,7 +55,9 @@ export class LargeResponseDelivery {
   }
 
   /**
-   * Delivers a multi-part response in one of three ways. If the caller accepts parts, they are streamed. If the call belongs to a client's batch request, only the response's total size is fetched for now. Otherwise the parts are joined into one buffer.
+   * Delivers a multi-part response in one of three ways. If the caller accepts parts, they are streamed. If
+   * the call belongs to a client's batch request, only the response's total size is fetched for now.
+   * Otherwise the parts are joined into one buffer.
    *
    * @param borrowedHeader The beginning of the response. It is copied.
    */
@@ -82,7 +89,8 @@ export class LargeResponseDelivery {
   }
 
   /**
-   * Waits for a streaming slot: the permission to stream one response in parts. The slots limit how many responses are streamed at once.
+   * Waits for a streaming slot: the permission to stream one response in parts. The slots limit how many
+   * responses are streamed at once.
    *
    * @param onAcquired Called once, possibly at once. The slot must be released.
    */

@@ -16,7 +16,10 @@ export interface QuotaApiDependencies {
   readonly view: QuotaView;
 }
 
-/** The longest time for which the response to `Quotas.Set` waits for the members to count the keys under the quota's prefix. */
+/**
+ * The longest time for which the response to `Quotas.Set` waits for the members to count the keys under the
+ * quota's prefix.
+ */
 const KEY_COUNT_WAIT_MS_MAX = 3000;
 const KEY_COUNT_POLL_MS = 50;
 

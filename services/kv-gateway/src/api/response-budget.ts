@@ -25,7 +25,10 @@ import type { FlowKey } from "@quorate/protocol";
 import type { PartFetcher } from "../call/part-fetcher";
 import type { ResponseCallback } from "../call/api-method";
 
-/** Why a response gets no memory. "answer-too-large": it exceeds the budget. "gave-way": it was preempted, and lost its memory to the response with priority. */
+/**
+ * Why a response gets no memory. "answer-too-large": it exceeds the budget. "gave-way": it was preempted, and
+ * lost its memory to the response with priority.
+ */
 export type ResponseRefusal = "answer-too-large" | "gave-way";
 
 /**
@@ -36,7 +39,10 @@ const UNCOUNTED_BYTES_MAX = 2 * 1024 * 1024;
 /** The size up to which responses aren't counted while the process is under memory pressure. */
 const UNCOUNTED_BYTES_MAX_UNDER_PRESSURE = 16 * 1024;
 
-/** The limits for small responses, as fractions of the memory budget. A response is small if it takes at most the fraction `each`. All small responses together may use the fraction `all`, on top of the budget. */
+/**
+ * The limits for small responses, as fractions of the memory budget. A response is small if it takes at most
+ * the fraction `each`. All small responses together may use the fraction `all`, on top of the budget.
+ */
 const SMALL_RESPONSE_FRACTION = { each: 1 / 32, all: 1 / 8 };
 
 export interface ResponseBudgetOptions {
@@ -246,7 +252,11 @@ export class ResponseBudget {
     onSettled(undefined);
   }
 
-  /** Frees memory for the priority response. It takes the memory from the youngest of the other incomplete responses that are waiting. It does nothing while complete responses hold memory, because that memory is freed once they are sent. */
+  /**
+   * Frees memory for the priority response. It takes the memory from the youngest of the other incomplete
+   * responses that are waiting. It does nothing while complete responses hold memory, because that memory is
+   * freed once they are sent.
+   */
   #preemptYoungest(priorityResponseBytes: number): boolean {
     if (this.#largeResponseBytes > priorityResponseBytes + this.#preemptibleBytes) return false;
     const youngest = [...this.#preemptibleResponses].findLast(
@@ -294,7 +304,9 @@ export class ResponseBudget {
     return isLastRequest || this.#preemptibleBytes + bytes <= bytesMax * behindFraction;
   }
 
-  /** Takes away the response's status as the priority response or as a preemptible one. It keeps its memory. */
+  /**
+   * Takes away the response's status as the priority response or as a preemptible one. It keeps its memory.
+   */
   #stopGrowing(response: BudgetedResponse): void {
     if (this.#priorityResponse === response) this.#priorityResponse = undefined;
     if (this.#preemptibleResponses.delete(response)) this.#preemptibleBytes -= response.bytes;

@@ -10,7 +10,10 @@ import { type FailureCode, type RequestFailure, definiteFailure } from "./reques
 /** The largest response that fits into one NATS reply or one JSON text. */
 export const RESPONSE_BYTES_MAX = 48 * 1024 * 1024;
 
-/** The smallest response that is sent over NATS with flow control. For a smaller response, flow control would cost more than the memory that it saves. */
+/**
+ * The smallest response that is sent over NATS with flow control. For a smaller response, flow control would
+ * cost more than the memory that it saves.
+ */
 export const PACED_BYTES_MIN = 256 * 1024;
 
 /** The options of one call, from the headers of the request. */
@@ -31,7 +34,11 @@ export interface CallContext {
    * Otherwise the gateway joins the parts into one buffer first.
    */
   readonly takesParts?: boolean;
-  /** Set if the call is part of a client's batch request. A large response then stays at its member, and only its size is fetched at first (see `BatchResponseCollector`). `isFull` is true while the gateway's memory for batch responses is full. Smaller responses then stay at their members too. */
+  /**
+   * Set if the call is part of a client's batch request. A large response then stays at its member, and only
+   * its size is fetched at first (see `BatchResponseCollector`). `isFull` is true while the gateway's memory
+   * for batch responses is full. Smaller responses then stay at their members too.
+   */
   readonly batch?: { readonly isFull: boolean };
   /** The options for reading a JSON request and writing its JSON response. Default: as in etcd. */
   readonly json?: (JsonInputOptions & JsonOutputOptions) | undefined;
@@ -46,7 +53,10 @@ export interface CallContext {
    * token. Set only over gRPC with `--client-cert-auth`, as in etcd.
    */
   readonly certifiedName?: string | undefined;
-  /** The authenticated user, whose permissions the members check. Set while authentication is on, once the token has been checked. */
+  /**
+   * The authenticated user, whose permissions the members check. Set while authentication is on, once the
+   * token has been checked.
+   */
   readonly caller?: Caller;
   /**
    * The permission checks for the ranges that the caller watches. Set for watch calls, because the gateway
@@ -84,7 +94,8 @@ export interface CallObserver {
   /**
    * Called after each permission check of a watch.
    *
-   * @param refusal Why a new watch is refused, or why an open watch must end. `undefined`: a new watch is allowed.
+   * @param refusal Why a new watch is refused, or why an open watch must end. `undefined`: a new watch is
+   *   allowed.
    */
   watchChecked(range: KeyRange, refusal: FailureCode | undefined): void;
 }
@@ -93,7 +104,10 @@ export interface CallObserver {
 export interface WatchableRanges {
   /** True if the gateway knows this version of the users and roles. */
   knowsAuthVersion(version: number | undefined): boolean;
-  /** Waits until the gateway knows this version of the users and roles. If `version` is `undefined`, it waits for the current version. Returns a function that cancels the wait. */
+  /**
+   * Waits until the gateway knows this version of the users and roles. If `version` is `undefined`, it waits
+   * for the current version. Returns a function that cancels the wait.
+   */
   whenCurrent(version: number | undefined, done: () => void): () => void;
   /**
    * Returns the name of the watching user, if there is one. Call it only after {@link whenCurrent} has

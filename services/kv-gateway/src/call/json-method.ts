@@ -17,7 +17,10 @@ import { definiteFailure, type RequestFailure } from "./request-failure";
  */
 const SYNC_JSON_BYTES_MAX = 256 * 1024;
 
-/** Describes a method for its conversion from and to JSON. `request` and `response` are the full protobuf names of its messages. */
+/**
+ * Describes a method for its conversion from and to JSON. `request` and `response` are the full protobuf
+ * names of its messages.
+ */
 export interface JsonMessages {
   readonly request: string;
   readonly response: string;
@@ -30,7 +33,10 @@ export interface JsonMessages {
   readonly acceptsChunks?: boolean;
 }
 
-/** Wraps `method` so that its requests and responses are JSON text, in etcd's JSON mapping. The wrapper can't convert a multi-part response, so a call's context must not set `takesParts`. */
+/**
+ * Wraps `method` so that its requests and responses are JSON text, in etcd's JSON mapping. The wrapper can't
+ * convert a multi-part response, so a call's context must not set `takesParts`.
+ */
 export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod {
   return (requestText, context, done) => {
     let request: Uint8Array;
@@ -55,7 +61,10 @@ export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod
         context.json,
       );
       if (messages.acceptsChunks === true) done({ kind: "ok", bytes: EMPTY_BYTES, json });
-      else json.join((responseText) => done(responseText === undefined ? conversionFailure() : { kind: "ok", bytes: responseText }));
+      else
+        json.join((responseText) =>
+          done(responseText === undefined ? conversionFailure() : { kind: "ok", bytes: responseText }),
+        );
     });
   };
 }

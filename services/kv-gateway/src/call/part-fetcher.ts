@@ -26,21 +26,31 @@ export type NextPart =
     }
   | { readonly kind: "lost"; readonly failure: RequestFailure };
 
-/** The flow control for fetching parts: the most parts that are fetched ahead, and the shortest timeout of a request. Four parts are about 2 MiB, which keeps a fast connection busy. */
+/**
+ * The flow control for fetching parts: the most parts that are fetched ahead, and the shortest timeout of a
+ * request. Four parts are about 2 MiB, which keeps a fast connection busy.
+ */
 const FLOW_CONTROL = { windowMax: 4, timeoutMsMin: 5000 };
 const RETRY_DELAY_MS = 200;
 /**
  * The timeout for fetching one part. It is long because the member can take seconds to encode the first part.
  */
 const PART_TIMEOUT_MS = 30_000;
-/** The timeout for fetching a part while the member isn't connected to the broker. It is long enough for a member to reconnect. If the member's process has ended, the response is lost, and a longer wait wouldn't help. */
+/**
+ * The timeout for fetching a part while the member isn't connected to the broker. It is long enough for a
+ * member to reconnect. If the member's process has ended, the response is lost, and a longer wait wouldn't
+ * help.
+ */
 const DISCONNECTED_TIMEOUT_MS = 3000;
 /**
  * The interval of the keep-alive requests for a multi-part response. A member drops a response that gets no
  * requests for a minute, and a slow client may need longer than that to read the prefetched parts.
  */
 const KEEP_ALIVE_INTERVAL_MS = 20_000;
-/** The delay of the first keep-alive request. The member must learn within 3 s that the gateway still waits for the response. Otherwise it stops keeping the revisions that the response needs. */
+/**
+ * The delay of the first keep-alive request. The member must learn within 3 s that the gateway still waits
+ * for the response. Otherwise it stops keeping the revisions that the response needs.
+ */
 const FIRST_KEEP_ALIVE_MS = 500;
 
 /** Fetches the rest of a large response from the member that holds it, as fast as the caller reads. */
@@ -60,7 +70,10 @@ export class PartFetcher {
   /** The next part to return. */
   #nextIndexToReturn = 0;
   #onNextPart: ((part: NextPart) => void) | undefined;
-  /** The time at which the timeout for the next part began. It restarts when a part arrives and when `next` is called. For the first part, it begins when the response's header arrives. */
+  /**
+   * The time at which the timeout for the next part began. It restarts when a part arrives and when `next` is
+   * called. For the first part, it begins when the response's header arrives.
+   */
   #waitingSince: number;
   #keepAliveTimer: Timer;
   #isClosed = false;
@@ -209,7 +222,10 @@ export class PartFetcher {
     });
   }
 
-  /** Tells the member that the parts from `neededFrom` on are still needed, without waiting for a reply. This keeps the response alive. With `ALL_PARTS`, no part is needed, and the member releases the response. */
+  /**
+   * Tells the member that the parts from `neededFrom` on are still needed, without waiting for a reply. This
+   * keeps the response alive. With `ALL_PARTS`, no part is needed, and the member releases the response.
+   */
   #notifyMember(index: number, neededFrom: number): void {
     const { member, id } = this.options;
     this.transport.publish(

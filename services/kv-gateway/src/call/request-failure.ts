@@ -25,7 +25,10 @@ export interface RequestFailure {
   readonly traceparent?: string;
   /** After how many milliseconds the client may repeat the request. */
   readonly retryMs?: number;
-  /** For the code "stale-write": the current write epoch. The client library sends an epoch with each write, so that late writes can be rejected. The client may send the write again with this epoch. */
+  /**
+   * For the code "stale-write": the current write epoch. The client library sends an epoch with each write,
+   * so that late writes can be rejected. The client may send the write again with this epoch.
+   */
   readonly epoch?: string;
   /**
    * For the code "quota-exceeded": the details of the exceeded quota. Members of version 0.4.0 don't send

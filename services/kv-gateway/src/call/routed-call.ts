@@ -45,7 +45,10 @@ export type CallOutcome =
        * large response to a batch, or to a range whose caller accepts parts.
        */
       readonly chunks?: JoinedBytes;
-      /** The response to a client's batch request, if it is too large for one message. `bytes` is then empty. The receiver must close the stream. */
+      /**
+       * The response to a client's batch request, if it is too large for one message. `bytes` is then empty.
+       * The receiver must close the stream.
+       */
       readonly stream?: AnswerStream;
       /**
        * Set for a large response. A receiver that uses `bytes` after the callback must call `retain`, and
@@ -81,7 +84,10 @@ export interface CallListener {
    * @param outcome `undefined` if the caller has disconnected.
    */
   ended(call: RoutedCall, outcome: CallOutcome | undefined): void;
-  /** Called when a write with `ignore_value` has taken effect, and so has stored existing values again. It may be called before or after `ended`. The keys in `values` are valid only during the call. */
+  /**
+   * Called when a write with `ignore_value` has taken effect, and so has stored existing values again. It may
+   * be called before or after `ended`. The keys in `values` are valid only during the call.
+   */
   valuesRewritten?(call: RoutedCall, values: readonly RewrittenValue[]): void;
 }
 
@@ -156,7 +162,10 @@ export class RoutedCall<K extends CallKind = CallKind> {
    */
   writerTrace: TraceContext | undefined;
   isWrite = false;
-  /** True if this write may be reordered with the other writes of its connection. Only a write without keys can be independent. */
+  /**
+   * True if this write may be reordered with the other writes of its connection. Only a write without keys
+   * can be independent.
+   */
   isIndependent = false;
   /** The space in the store that is reserved for this write until it ends. */
   pendingBytes = 0;
@@ -170,11 +179,20 @@ export class RoutedCall<K extends CallKind = CallKind> {
   inParts = false;
   /** Set for a write that is part of a client's batch request. See `CallContext.batch`. */
   clientBatch: { readonly isFull: boolean } | undefined;
-  /** A batch to the leader is limited by its cost, which measures work in bytes. This is the cost that is assumed for this call on top of its request size, until the response shows the real cost. */
+  /**
+   * A batch to the leader is limited by its cost, which measures work in bytes. This is the cost that is
+   * assumed for this call on top of its request size, until the response shows the real cost.
+   */
   assumedCost = 0;
-  /** The lowest cost (work in bytes) with which this call counts in a batch. This minimum doesn't apply if a similar call was cheap: the previous one of the same kind, connection and key prefix. */
+  /**
+   * The lowest cost (work in bytes) with which this call counts in a batch. This minimum doesn't apply if a
+   * similar call was cheap: the previous one of the same kind, connection and key prefix.
+   */
   assumedCostUnlessCheap = 0;
-  /** A check that must run right before the write is sent, if there is one. It returns the failure if the write is refused. */
+  /**
+   * A check that must run right before the write is sent, if there is one. It returns the failure if the
+   * write is refused.
+   */
   checkBeforeSend: (() => RequestFailure | undefined) | undefined;
   /**
    * The size of the existing values that puts with `ignore_value` have stored again. Set when the response
@@ -228,7 +246,12 @@ export class RoutedCall<K extends CallKind = CallKind> {
    * @param isImmutable True if `bytes` never change, so that the receiver needs no copy.
    */
   succeed(bytes: Uint8Array, next?: Uint8Array, isImmutable = false): void {
-    this.#settle({ kind: "ok", bytes, next, memoryHandle: isImmutable ? UNBUDGETED_MEMORY_HANDLE : undefined });
+    this.#settle({
+      kind: "ok",
+      bytes,
+      next,
+      memoryHandle: isImmutable ? UNBUDGETED_MEMORY_HANDLE : undefined,
+    });
   }
 
   /**

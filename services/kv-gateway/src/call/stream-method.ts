@@ -24,7 +24,10 @@ export interface StreamSink {
    *   wait for {@link StreamCall.drained} before it sends more.
    */
   send(response: Uint8Array, followingBytes?: number): boolean;
-  /** Sends responses that share one encoded body. It stops when none remains, or when the caller reads too slowly (see `send`). */
+  /**
+   * Sends responses that share one encoded body. It stops when none remains, or when the caller reads too
+   * slowly (see `send`).
+   */
   sendShared(shared: SharedMessages): boolean;
   /**
    * Stops reading the caller's requests until {@link resume}, which applies backpressure. Requests that were
@@ -50,7 +53,10 @@ export interface StreamCall {
   endOfRequests(): void;
   /** The caller has read everything after `send` returned false, so more can be sent. */
   drained(): void;
-  /** Called when the stream has ended from outside the method: the caller has disconnected or sent a malformed request, or the server stops. */
+  /**
+   * Called when the stream has ended from outside the method: the caller has disconnected or sent a malformed
+   * request, or the server stops.
+   */
   cancel(): void;
 }
 

@@ -40,7 +40,8 @@ export class Certificates {
         // If a file is unreadable or corrupt, the process keeps using the last good certificate. So keep that
         // certificate's expiry time.
         if (expiryTimes.length === 0) return this.#expiries.filter((each) => each.flag === flag);
-        // A certificate chain is valid only until the earliest expiry of its certificates. A CA file is different: it may still contain an old CA beside the new one, so its latest expiry counts.
+        // A certificate chain is valid only until the earliest expiry of its certificates. A CA file is
+        // different: it may still contain an old CA beside the new one, so its latest expiry counts.
         return [
           { flag, path, expiresAt: flag.endsWith("ca-file") ? maxOf(expiryTimes) : minOf(expiryTimes) },
         ];

@@ -29,7 +29,9 @@ export interface GatewayAuditOptions {
   readonly auditLogRequests: readonly string[];
   readonly auditLogExceptUsers?: readonly string[] | undefined;
   readonly auditLogPrefixes?: readonly string[] | undefined;
-  /** What happens while the disk can't keep up with the audit log: entries are lost, or requests are refused. */
+  /**
+   * What happens while the disk can't keep up with the audit log: entries are lost, or requests are refused.
+   */
   readonly auditLogWhenBehind: "lose" | "refuse";
   /** Whether each audit entry is also published on a NATS subject. */
   readonly auditLogSubject: "on" | "off";

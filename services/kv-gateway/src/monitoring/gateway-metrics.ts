@@ -17,12 +17,16 @@ export interface GatewayMetricsOptions {
  * where these exist. The values are read only when the metrics are collected.
  */
 export class GatewayMetrics {
-  /** The status that `#describedMember` returned at the last {@link collect}. That member is the one whose metrics this gateway reports. */
+  /**
+   * The status that `#describedMember` returned at the last {@link collect}. That member is the one whose
+   * metrics this gateway reports.
+   */
   #memberStatus: NodeStatus | undefined;
   /**
    * The member that etcd's per-member metrics describe. This is the gateway's home member, if it has one.
    *
-   * Otherwise the gateway picks the current leader. It keeps that member as long as the member responds, because switching members would make the counters jump.
+   * Otherwise the gateway picks the current leader. It keeps that member as long as the member responds,
+   * because switching members would make the counters jump.
    */
   #describedMember: MemberId | undefined;
   /**
@@ -30,7 +34,10 @@ export class GatewayMetrics {
    * gateway wouldn't otherwise notice that the leader is gone.
    */
   #hasLeader = false;
-  /** The status reports of services, collected from `#describedMember` and from the leader. The leader is asked too because a fan-out reports to the member that supplies its events, which is usually the leader. */
+  /**
+   * The status reports of services, collected from `#describedMember` and from the leader. The leader is
+   * asked too because a fan-out reports to the member that supplies its events, which is usually the leader.
+   */
   #statusReports: readonly StatusReportWithAge[] = [];
 
   constructor(
@@ -40,7 +47,9 @@ export class GatewayMetrics {
       "tracker" | "queries" | "proposer" | "readers" | "directory" | "watch" | "activity"
     >,
     private readonly registry: MetricRegistry,
-    /** The registry for the metrics that have the name of a client application (its service name) as a label. */
+    /**
+     * The registry for the metrics that have the name of a client application (its service name) as a label.
+     */
     private readonly namedRegistry = registry,
   ) {
     registerProcessMetrics(registry);
@@ -114,7 +123,8 @@ export class GatewayMetrics {
     let lastLeaderAndTerm: string | undefined;
     tracker.onChange(() => {
       const { leader } = tracker;
-      const currentLeaderAndTerm = leader === undefined ? lastLeaderAndTerm : `${leader.member}@${leader.term}`;
+      const currentLeaderAndTerm =
+        leader === undefined ? lastLeaderAndTerm : `${leader.member}@${leader.term}`;
       if (currentLeaderAndTerm !== lastLeaderAndTerm) leaderChanges.value += 1;
       lastLeaderAndTerm = currentLeaderAndTerm;
     });
@@ -151,7 +161,9 @@ export class GatewayMetrics {
       "Watchers on all watch streams. In a member also those of NATS clients at its fan-out.",
       () => {
         const { watcherCount, localFanout } = this.gateway.watch;
-        const localFanoutReports = this.#statusReports.filter(({ sender }) => sender === localFanout?.toString(16));
+        const localFanoutReports = this.#statusReports.filter(
+          ({ sender }) => sender === localFanout?.toString(16),
+        );
         return watcherCount + countWatchers(countNatsWatchers(localFanoutReports));
       },
     );

@@ -12,7 +12,10 @@ export interface GatewayReporterOptions {
   readonly name: string;
   /** Distinguishes gateways with the same name. */
   readonly id: string;
-  /** Set if a member runs in this process. It gives that member a function that builds the gateway's status report on demand. If this option is absent, the gateway sends its report to a member every second. */
+  /**
+   * Set if a member runs in this process. It gives that member a function that builds the gateway's status
+   * report on demand. If this option is absent, the gateway sends its report to a member every second.
+   */
   readonly setStatusReportSource?: ((provider: (() => StatusReport) | undefined) => void) | undefined;
 }
 
@@ -28,9 +31,15 @@ export class GatewayReporter {
   readonly #timer: Timer;
   /** The last status report that a member has confirmed as stored, and when it was sent. */
   #lastStoredReport: { readonly json: string; readonly at: number } | undefined;
-  /** The number of status reports that could not be stored. It is also used as an index into the list of members, so after each failure the next member gets the report. */
+  /**
+   * The number of status reports that could not be stored. It is also used as an index into the list of
+   * members, so after each failure the next member gets the report.
+   */
   #failureCount = 0;
-  /** The key under which timeline events hold this gateway's counts of refused requests. It is new at each start. */
+  /**
+   * The key under which timeline events hold this gateway's counts of refused requests. It is new at each
+   * start.
+   */
   readonly #refusalCounterId = randomBytes(4).toString("hex");
 
   constructor(

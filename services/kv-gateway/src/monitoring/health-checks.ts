@@ -18,13 +18,18 @@ import { toClientStatus, type FailureCode } from "../call/request-failure";
 /** An active alarm, `NOSPACE` or `CORRUPT`. */
 export type AlarmName = string;
 
-/** Receives the result of a health check. `reason` says why the check failed, and is `undefined` if it passed. */
+/**
+ * Receives the result of a health check. `reason` says why the check failed, and is `undefined` if it passed.
+ */
 type HealthCallback = (reason: string | undefined, warning?: string) => void;
 
 /** The checks that a member in the same process adds to `/livez`. */
 export interface MemberLiveness {
   readonly checks: readonly HealthCheck[];
-  /** The conditions under which the test read of `/livez` is expected to succeed. If a condition fails, the member can't serve reads, but a restart wouldn't help. `/livez` then skips the read. */
+  /**
+   * The conditions under which the test read of `/livez` is expected to succeed. If a condition fails, the
+   * member can't serve reads, but a restart wouldn't help. `/livez` then skips the read.
+   */
   readonly readPreconditions: readonly HealthCheck[];
 }
 
@@ -95,9 +100,12 @@ export class HealthChecks {
     if (stopNotice.isStopping) return done("STOPPING");
     // Skip the split-brain check for liveness probes, which set `serializable`: a restart doesn't end a split
     // brain.
-    if (serializable || clusterCheck === undefined) return this.#checkOwnCluster(ignoredAlarms, serializable, done);
+    if (serializable || clusterCheck === undefined)
+      return this.#checkOwnCluster(ignoredAlarms, serializable, done);
     clusterCheck.run((fault) =>
-      fault === undefined ? this.#checkOwnCluster(ignoredAlarms, false, done) : done(`TWO CLUSTERS: ${fault}`),
+      fault === undefined
+        ? this.#checkOwnCluster(ignoredAlarms, false, done)
+        : done(`TWO CLUSTERS: ${fault}`),
     );
   }
 
@@ -144,7 +152,8 @@ export class HealthChecks {
     // for its response.
     if (this.dependencies.transport.status !== "connected") return done("no connection to a broker");
     const request = etcdserverpb.RangeRequest.encode({ ...PROBE_REQUEST, serializable }).finish();
-    // `mayLag` accepts a stale revision. Liveness probes must pass without a quorum, even at a lagging member.
+    // `mayLag` accepts a stale revision. Liveness probes must pass without a quorum, even at a lagging
+    // member.
     const context = {
       timeoutMs: Infinity,
       requireLeader: false,
@@ -163,7 +172,8 @@ export class HealthChecks {
     // While a standalone gateway's raft-node is being replaced by a new learner, the gateway still serves all
     // requests. So it must stay ready for its load balancer.
     if (directory.isHomeReplaced) return false;
-    // A standby is a learner that is meant to stay one. It counts as ready, because otherwise a failing probe would restart it again and again.
+    // A standby is a learner that is meant to stay one. It counts as ready, because otherwise a failing probe
+    // would restart it again and again.
     return homeMember !== undefined && directory.isLearner(homeMember) && !directory.isStandby(homeMember);
   }
 }

@@ -31,7 +31,8 @@ export function registerNamedMetrics(
       "counter",
       `quorate_${label}_traffic_bytes_total`,
       `Bytes of requests and their answers, by ${label}.`,
-      () => activity.totals(rankingName).map(({ name, bytes }) => ({ labels: { [label]: name }, value: bytes })),
+      () =>
+        activity.totals(rankingName).map(({ name, bytes }) => ({ labels: { [label]: name }, value: bytes })),
     );
   }
   for (const label of ["prefix", "user"] as const) {

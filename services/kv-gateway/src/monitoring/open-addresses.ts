@@ -25,9 +25,11 @@ export function withoutCertificates(
 }
 
 /**
- * Logs a warning if `urls` are served while authentication is off. `urls` are addresses that need no client certificate.
+ * Logs a warning if `urls` are served while authentication is off. `urls` are addresses that need no client
+ * certificate.
  *
- * The check runs again at each change of users, because authentication may be turned on or off at any time, and its state isn't known at the start.
+ * The check runs again at each change of users, because authentication may be turned on or off at any time,
+ * and its state isn't known at the start.
  */
 export function warnOfOpenAddresses(
   urls: readonly string[],

@@ -7,9 +7,12 @@ const APPLICATION_NAMES_MAX = 10;
 const RETENTION_MS = 5 * 60_000;
 
 /**
- * Remembers which applications send their requests through the NATS queue group, so that `quorate doctor` can list them. The client library normally addresses a specific gateway. It falls back to the queue group if the broker blocks its messages to that gateway's inbox.
+ * Remembers which applications send their requests through the NATS queue group, so that `quorate doctor` can
+ * list them. The client library normally addresses a specific gateway. It falls back to the queue group if
+ * the broker blocks its messages to that gateway's inbox.
  *
- * Only batch requests are recorded. Only the client library sends those, so plain NATS clients are not listed.
+ * Only batch requests are recorded. Only the client library sends those, so plain NATS clients are not
+ * listed.
  */
 export class QueueGroupClients {
   readonly #lastSeenByName = new Map<string, Instant>();

@@ -71,7 +71,10 @@ export function apiMethods(
   return { unary, streams };
 }
 
-/** Adds the permission check and audit logging to a method. The audit logging is the outer layer, so that it also records refused calls. */
+/**
+ * Adds the permission check and audit logging to a method. The audit logging is the outer layer, so that it
+ * also records refused calls.
+ */
 export function checkedMethod(
   name: string,
   permission: Permission,

@@ -38,9 +38,16 @@ export interface BatchDependencies {
  * timer.
  */
 const DEADLINE_TOLERANCE_MS = 10;
-/** The minimum delay that a refused client is told to wait before it retries. The delay is longer if calls currently wait longer than this in the queue. */
+/**
+ * The minimum delay that a refused client is told to wait before it retries. The delay is longer if calls
+ * currently wait longer than this in the queue.
+ */
 const RETRY_MS_MIN = 100;
-/** The cluster counts as working if any batch got a response within this time. If a call times out in the queue while the cluster works, the cause is overload. The call then fails with "too many requests" instead of a timeout. */
+/**
+ * The cluster counts as working if any batch got a response within this time. If a call times out in the
+ * queue while the cluster works, the cause is overload. The call then fails with "too many requests" instead
+ * of a timeout.
+ */
 const RECENT_RESPONSE_MS = 500;
 
 /**
@@ -166,7 +173,10 @@ export abstract class BatchSender<
     );
   }
 
-  /** Records how much work the calls of a completed batch have caused at the member. The queue uses this to estimate the cost of later calls. */
+  /**
+   * Records how much work the calls of a completed batch have caused at the member. The queue uses this to
+   * estimate the cost of later calls.
+   */
   protected recordCosts({ calls }: Batch, results: readonly Result[]): void {
     this.#lastResponseAt = this.dependencies.clock.now();
     const headers = calls[0]!.attempt?.responseHeaders;

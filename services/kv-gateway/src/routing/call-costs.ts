@@ -4,7 +4,10 @@ import type { Result } from "@quorate/wire";
 import type { RoutedCall } from "../call/routed-call";
 import { everyRange, prefixHash } from "./key-prefixes";
 
-/** The fixed cost of a request. A cost is an estimate of a member's work, measured in bytes of payload, and is used to size batches and for fair queuing. The overhead of one request equals about 1 KiB of payload. */
+/**
+ * The fixed cost of a request. A cost is an estimate of a member's work, measured in bytes of payload, and is
+ * used to size batches and for fair queuing. The overhead of one request equals about 1 KiB of payload.
+ */
 const FIXED_CALL_COST = 1024;
 /** The additional cost of each compare and operation in a transaction. */
 const TXN_OPERATION_COST = 256;
@@ -17,7 +20,10 @@ export const BULK_COST = 16 * 1024;
  * next call for too long.
  */
 const COST_MAX = 16 * BATCH_COST.max;
-/** The maximum number of remembered costs. One cost is remembered for each combination of call kind, connection and key prefix. The oldest is evicted first. */
+/**
+ * The maximum number of remembered costs. One cost is remembered for each combination of call kind,
+ * connection and key prefix. The oldest is evicted first.
+ */
 const LEARNED_COSTS_MAX = 4096;
 /**
  * All learned costs are dropped after this many consecutive cheap calls. Otherwise one expensive range would
@@ -31,14 +37,22 @@ const CHEAP_CALLS_MAX = 20_000;
  * key prefix.
  */
 export class CallCosts {
-  /** The costs of earlier calls, learned from their responses. The map's key is the call's kind, connection and key prefix (`costKeyOf`). Only high costs are stored, so the map is usually empty and the lookup is skipped. */
+  /**
+   * The costs of earlier calls, learned from their responses. The map's key is the call's kind, connection
+   * and key prefix (`costKeyOf`). Only high costs are stored, so the map is usually empty and the lookup is
+   * skipped.
+   */
   readonly #learnedCosts = new Map<string, number>();
-  /** The combinations of call kind, connection and key prefix (`costKeyOf`) whose last call was cheap. Their next call is not charged its precautionary minimum cost, `assumedCostUnlessCheap`. */
+  /**
+   * The combinations of call kind, connection and key prefix (`costKeyOf`) whose last call was cheap. Their
+   * next call is not charged its precautionary minimum cost, `assumedCostUnlessCheap`.
+   */
   readonly #cheapCostKeys = new Set<string>();
   #consecutiveCheapCalls = 0;
 
   estimate(call: RoutedCall): number {
-    const requestCost = call.bytes.length + FIXED_CALL_COST + countOperations(call.request) * TXN_OPERATION_COST;
+    const requestCost =
+      call.bytes.length + FIXED_CALL_COST + countOperations(call.request) * TXN_OPERATION_COST;
     const learnedCost = this.#learnedCosts.size === 0 ? 0 : (this.#learnedCosts.get(costKeyOf(call)) ?? 0);
     const minimumCost =
       call.assumedCostUnlessCheap > 0 && !this.#cheapCostKeys.has(costKeyOf(call))
@@ -58,7 +72,8 @@ export class CallCosts {
     for (let index = 0; index < calls.length; index += 1) {
       const call = calls[index]!;
       const result = results[index]!;
-      // The cost is estimated from the member's work time too. Members report no cost for reads, and they don't count the deleted rows that a range had to skip. The work time includes both.
+      // The cost is estimated from the member's work time too. Members report no cost for reads, and they
+      // don't count the deleted rows that a range had to skip. The work time includes both.
       const estimatedCost =
         (result.ok ? result.bytes.length : 0) +
         (multiKeyCallCount > 0 && touchesManyKeys(call) ? (workMs * COST_PER_MS) / multiKeyCallCount : 0);

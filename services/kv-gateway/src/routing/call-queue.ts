@@ -24,7 +24,10 @@ export interface CallQueueOptions {
   readonly memory?: MemoryPressure | undefined;
 }
 
-/** While memory is short, the queue holds at most `bytesMax` bytes. Each call then counts with the size of its request plus `callBytes` of overhead. */
+/**
+ * While memory is short, the queue holds at most `bytesMax` bytes. Each call then counts with the size of its
+ * request plus `callBytes` of overhead.
+ */
 const LIMITS_UNDER_PRESSURE = { bytesMax: 6 * 1024 * 1024, callBytes: 4 * 1024 };
 /** A queue counts as filling up when it is above this fraction of its call limit or its byte limit. */
 const FILLING_FRACTION = 1 / 16;
@@ -129,7 +132,9 @@ export class CallQueue<C extends RoutedCall> {
     }
     const tryAddToBatch = (call: C, cost: number): boolean => {
       const fits =
-        remainingCapacity.calls > 0 && call.bytes.length <= remainingCapacity.bytes && cost <= remainingCapacity.cost;
+        remainingCapacity.calls > 0 &&
+        call.bytes.length <= remainingCapacity.bytes &&
+        cost <= remainingCapacity.cost;
       if (!fits && remainingCapacity.calls < callsMax) return false;
       remainingCapacity.calls -= 1;
       remainingCapacity.bytes -= call.bytes.length;

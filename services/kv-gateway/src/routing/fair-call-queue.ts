@@ -10,16 +10,27 @@ interface QueueEntry<C> {
   /** A counter value that gives the order in which the calls arrived. */
   readonly arrival: number;
   readonly connectionQueue: ConnectionQueue<C>;
-  /** The call, and its ticket (its handle in the fair queue). This field is cleared when the call is removed. That frees the call's memory, even if this entry stays in the connection's queue a little longer. */
+  /**
+   * The call, and its ticket (its handle in the fair queue). This field is cleared when the call is removed.
+   * That frees the call's memory, even if this entry stays in the connection's queue a little longer.
+   */
   waiting: { readonly call: C; readonly ticket: Ticket<QueueEntry<C>> } | undefined;
 }
 
 /** The waiting calls of one connection. */
 interface ConnectionQueue<C> {
   readonly name: string;
-  /** "bulk" if the connection's first queued call was expensive, and "light" if it was cheap. A client's bulk connections together get one share of the fair queue, and its light connections get another. The group doesn't change while the connection has queued calls, so that they keep their order. */
+  /**
+   * "bulk" if the connection's first queued call was expensive, and "light" if it was cheap. A client's bulk
+   * connections together get one share of the fair queue, and its light connections get another. The group
+   * doesn't change while the connection has queued calls, so that they keep their order.
+   */
   readonly group: "bulk" | "light";
-  /** The name of the client application, taken from the connection's first queued call. If that call names none, the connection's name is used. The name doesn't change while calls are queued. Otherwise a client could get a larger share by sending a new name with each call. */
+  /**
+   * The name of the client application, taken from the connection's first queued call. If that call names
+   * none, the connection's name is used. The name doesn't change while calls are queued. Otherwise a client
+   * could get a larger share by sending a new name with each call.
+   */
   readonly service: string;
   readonly entries: Deque<QueueEntry<C>>;
   /** The writes that must not be reordered with any other call of the connection. */
@@ -27,7 +38,9 @@ interface ConnectionQueue<C> {
 }
 
 /**
- * A hierarchical fair queue of calls, weighted by their cost (the estimated work for a member). Capacity is shared among clients, then among each client's applications and connections, and then among each connection's key prefixes.
+ * A hierarchical fair queue of calls, weighted by their cost (the estimated work for a member). Capacity is
+ * shared among clients, then among each client's applications and connections, and then among each
+ * connection's key prefixes.
  *
  * Invariant: two writes of one connection that can touch the same key are dequeued in their arrival order.
  */

@@ -81,7 +81,9 @@ export class HomeMemberResolver implements Disposable {
     if (!isFromLeader && appliedIndex < this.#lastAppliedIndex) return;
     this.#lastAppliedIndex = appliedIndex;
     const matchingMember = this.#findMatchingMember(members);
-    // After a site failover, the members of the lost site are still listed as standbys, although they may never run again. Ignore such a member unless it has shown that it runs, by publishing a notice of who leads.
+    // After a site failover, the members of the lost site are still listed as standbys, although they may
+    // never run again. Ignore such a member unless it has shown that it runs, by publishing a notice of who
+    // leads.
     const isInLostSite =
       matchingMember?.isStandby === true && ![...tracker.members].includes(matchingMember.id);
     const homeMember = isInLostSite ? undefined : matchingMember;

@@ -40,8 +40,9 @@ export function staysInPrefix(request: KeyRequest, key: Uint8Array): boolean {
   return everyRange(request, ({ key: rangeStart, rangeEnd }) => {
     if (prefixLength(rangeStart, 2) !== length || !sharesPrefix(rangeStart, length)) return false;
     if (rangeEnd === undefined || rangeEnd.length === 0) return true;
-    // A range stays within the prefix only if the prefix has two segments. With one segment, the range may span several two-segment prefixes.
-    // A range over a whole prefix is accepted too. Its end is the prefix with the last slash incremented by one.
+    // A range stays within the prefix only if the prefix has two segments. With one segment, the range may
+    // span several two-segment prefixes. A range over a whole prefix is accepted too. Its end is the prefix
+    // with the last slash incremented by one.
     const isEndOfPrefix = rangeEnd.length === length && rangeEnd[length - 1] === SLASH + 1;
     return hasTwoSegments && sharesPrefix(rangeEnd, isEndOfPrefix ? length - 1 : length);
   });

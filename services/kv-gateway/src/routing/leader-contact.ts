@@ -6,9 +6,12 @@ import { NODE_TIMEOUT_MS, type NodeQueries } from "./node-queries";
 const POLL_INTERVAL_MS = 500;
 
 /**
- * Reports whether this gateway can reach the leader. `LeaderTracker` can't tell, because it only listens to the nodes' notices of who leads. A gateway that is cut off from all members gets no notices, and keeps the last leader that it knew.
+ * Reports whether this gateway can reach the leader. `LeaderTracker` can't tell, because it only listens to
+ * the nodes' notices of who leads. A gateway that is cut off from all members gets no notices, and keeps the
+ * last leader that it knew.
  *
- * Even an idle gateway must notice the loss. Otherwise clients would switch to it, and their writes would fail.
+ * Even an idle gateway must notice the loss. Otherwise clients would switch to it, and their writes would
+ * fail.
  */
 export class LeaderContact {
   readonly #leaderChangeSubscription: Subscription;

@@ -49,7 +49,10 @@ interface PendingRequest extends RequestLimits {
    * fails.
    */
   mayHaveTakenEffect: boolean;
-  /** Set once the leader has refused the request because another membership change is pending. At the deadline, this code is reported instead of a timeout. */
+  /**
+   * Set once the leader has refused the request because another membership change is pending. At the
+   * deadline, this code is reported instead of a timeout.
+   */
   lastRefusal: FailureCode | undefined;
   retryTimer: Timer | undefined;
 }

@@ -43,7 +43,8 @@ export class LeaderStatus {
     deadline: number,
     done: StatusCallback,
   ): void {
-    // Use only half of the remaining time. If a member hangs, the caller then still gets `followerStatus` before its deadline.
+    // Use only half of the remaining time. If a member hangs, the caller then still gets `followerStatus`
+    // before its deadline.
     const timeoutMs = Math.min(Math.floor((deadline - this.clock.now()) / 2), NODE_TIMEOUT_MS);
     if (members.length === 0 || timeoutMs <= 0) return done(followerStatus);
     let newestStatus = followerStatus;

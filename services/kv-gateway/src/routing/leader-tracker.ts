@@ -21,9 +21,15 @@ export interface ReportedSpace extends StoreCapacity {
   readonly since: Instant;
 }
 
-/** When a follower reports that it has lost the leader, some node must confirm within this time that the leader still leads. Otherwise the gateway stops treating that member as the leader. */
+/**
+ * When a follower reports that it has lost the leader, some node must confirm within this time that the
+ * leader still leads. Otherwise the gateway stops treating that member as the leader.
+ */
 const LEADER_CONFIRM_TIMEOUT_MS = 1000;
-/** When the leader reports that it has no memory for more leases, the gateway refuses new leases for this long. The leader repeats the report twice a second until it has memory again. */
+/**
+ * When the leader reports that it has no memory for more leases, the gateway refuses new leases for this
+ * long. The leader repeats the report twice a second until it has memory again.
+ */
 const REFUSE_LEASES_MS = 5000;
 
 /**
@@ -53,7 +59,10 @@ export class LeaderTracker {
   #confirmTimer: Timer | undefined;
   /** Runs while there is no leader. When it fires, the `onLoss` listeners are called. */
   #lossTimer: Timer | undefined;
-  /** How long the cluster may be without a leader before the `onLoss` listeners are called. The value comes from the last leader notice. The nodes supply it because it depends on whether they use a witness. */
+  /**
+   * How long the cluster may be without a leader before the `onLoss` listeners are called. The value comes
+   * from the last leader notice. The nodes supply it because it depends on whether they use a witness.
+   */
   #reportedLostAfterMs = 0;
   #isClosed = false;
 
@@ -85,7 +94,9 @@ export class LeaderTracker {
   /**
    * Whether calls that require a leader are refused now.
    *
-   * Right after the gateway's start, such calls wait for the first election instead. etcd opens its client port only after that election. So etcd's clients don't expect a refusal at the start, and they would give up a watch that is refused.
+   * Right after the gateway's start, such calls wait for the first election instead. etcd opens its client
+   * port only after that election. So etcd's clients don't expect a refusal at the start, and they would give
+   * up a watch that is refused.
    */
   get isLeaderMissing(): boolean {
     if (this.#leader !== undefined) return false;
@@ -97,7 +108,10 @@ export class LeaderTracker {
     return this.#lastKnownLeader;
   }
 
-  /** The store's free space as the leader last reported it. The leader reports it only if its auto-compaction mode is "space". */
+  /**
+   * The store's free space as the leader last reported it. The leader reports it only if its auto-compaction
+   * mode is "space".
+   */
   get storeSpace(): ReportedSpace | undefined {
     return this.#storeSpace;
   }
@@ -176,7 +190,8 @@ export class LeaderTracker {
   /**
    * Asks the nodes who leads. Unless a node soon confirms this leader, the gateway stops using it.
    *
-   * A killed leader sends no final notice, and without a quorum no later term begins. So only the missing confirmation shows that the leader is gone.
+   * A killed leader sends no final notice, and without a quorum no later term begins. So only the missing
+   * confirmation shows that the leader is gone.
    */
   #requireConfirmation(leader: LeaderTerm): void {
     this.#confirmTimer?.cancel();

@@ -24,7 +24,10 @@ const UNANSWERED_REQUESTS_MAX = 10;
  * it only as the leader of that term.
  */
 export class LeaderView {
-  /** The latest report of each node. `unanswered` counts the requests for a new notice that the node has ignored since. */
+  /**
+   * The latest report of each node. `unanswered` counts the requests for a new notice that the node has
+   * ignored since.
+   */
   readonly #reports = new Map<MemberId, LeaderReport & { unanswered: number }>();
   #leader: LeaderTerm | undefined;
 
@@ -64,9 +67,11 @@ export class LeaderView {
   }
 
   /**
-   * Called each time the gateway asks the nodes who leads. Discards the report of any node that has ignored too many of these requests, and returns whether the leader changed.
+   * Called each time the gateway asks the nodes who leads. Discards the report of any node that has ignored
+   * too many of these requests, and returns whether the leader changed.
    *
-   * Old reports must expire. If the cluster's disks are rolled back, the report of a node that has left may keep a higher term than the cluster will ever reach. That report would hide the real leader.
+   * Old reports must expire. If the cluster's disks are rolled back, the report of a node that has left may
+   * keep a higher term than the cluster will ever reach. That report would hide the real leader.
    */
   expireReports(): boolean {
     for (const [sender, report] of this.#reports) {

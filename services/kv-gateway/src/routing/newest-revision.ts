@@ -17,7 +17,10 @@ export class NewestRevision implements SeenRevision {
     return this.#revision;
   }
 
-  /** The newest revision that was sent to a client. Revisions from the gateway's internal reads are excluded. Those reads may go to another member, and would hide the lag of the gateway's home member. */
+  /**
+   * The newest revision that was sent to a client. Revisions from the gateway's internal reads are excluded.
+   * Those reads may go to another member, and would hide the lag of the gateway's home member.
+   */
   get clientVisibleRevision(): Revision {
     return this.#clientVisibleRevision;
   }
@@ -37,8 +40,8 @@ export class NewestRevision implements SeenRevision {
   }
 
   /**
-   * Records a revision from a response. `isHiddenFromClients` is true if the response is for the gateway itself and no
-   * client sees it.
+   * Records a revision from a response. `isHiddenFromClients` is true if the response is for the gateway
+   * itself and no client sees it.
    */
   record(revision: number, isHiddenFromClients = false): void {
     if (!isHiddenFromClients && revision > this.#clientVisibleRevision)

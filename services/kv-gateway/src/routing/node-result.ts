@@ -44,7 +44,8 @@ export function settleFromResult(
     call.succeed(result.bytes, result.next, isImmutable && result.bytes.length > COPIED_BYTES_MAX);
   else {
     const { code, detail, quota } = result.failure;
-    // A read never has an unknown outcome. The line below needs no check for reads, because `lostFailure.unknownOutcome` is true only for writes.
+    // A read never has an unknown outcome. The line below needs no check for reads, because
+    // `lostFailure.unknownOutcome` is true only for writes.
     call.fail({
       ...definiteFailure(code, detail),
       ...(quota && { quota }),

@@ -22,8 +22,8 @@
  * after a later write of its connection to the same key that may have taken effect. Such a call fails
  * instead.
  *
- * A write of Quorate's client library is valid for one leader only. After a leader change it is refused, because its client may have
- * given it up: see `WriteSequence`.
+ * A write of Quorate's client library is valid for one leader only. After a leader change it is refused,
+ * because its client may have given it up: see `WriteSequence`.
  */
 import {
   assertNever,
@@ -90,7 +90,10 @@ interface WriteBatch {
   readonly calls: readonly WriteCall[];
   readonly leader: LeaderTerm;
   readonly sentAt: Instant;
-  /** The sequence numbers that clients have put on these writes, so that the leader can reject writes that a client has abandoned. */
+  /**
+   * The sequence numbers that clients have put on these writes, so that the leader can reject writes that a
+   * client has abandoned.
+   */
   readonly stamps: readonly StampedCommands[] | undefined;
   /**
    * The time at which another batch was refused while this batch was in flight. This batch will then probably
@@ -107,7 +110,9 @@ const REFUSAL_WAIT_MS_MAX = 250;
 /**
  * The time after which a batch without a response may be considered lost.
  *
- * A brief outage of a route between brokers loses batches. They would fill the in-flight limit, and block all writes until their deadlines. So if no batch could be sent for this long, one extra batch is sent as a probe. If the probe gets a response, the older batches no longer count towards the limit.
+ * A brief outage of a route between brokers loses batches. They would fill the in-flight limit, and block all
+ * writes until their deadlines. So if no batch could be sent for this long, one extra batch is sent as a
+ * probe. If the probe gets a response, the older batches no longer count towards the limit.
  */
 const LOST_BATCH_MS = 1000;
 
@@ -137,7 +142,9 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
   #lastSentAt: Instant = -Infinity;
   /** The time at which the newest batch that has got its results was sent. */
   #lastCompletedSentAt: Instant = -Infinity;
-  /** The maximum cost (estimated work) of a batch, if the leader has set such a limit in its last response. */
+  /**
+   * The maximum cost (estimated work) of a batch, if the leader has set such a limit in its last response.
+   */
   #batchCostMax: number | undefined;
 
   constructor(
@@ -162,7 +169,11 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     return calls;
   }
 
-  /** The current write epoch, or `undefined` if no leader is known. The epoch identifies the leader's in-memory table of the clients' write sequence numbers, and changes with each term. The client library must send it with its writes. */
+  /**
+   * The current write epoch, or `undefined` if no leader is known. The epoch identifies the leader's
+   * in-memory table of the clients' write sequence numbers, and changes with each term. The client library
+   * must send it with its writes.
+   */
   get epoch(): string | undefined {
     const { leader } = this.dependencies.tracker;
     return leader && this.#writeFencing.epochOfTerm(leader.term);
@@ -226,7 +237,11 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     return refusal === undefined;
   }
 
-  /** Called when a batch has taken effect, or may have. Finds the earlier writes that are still unanswered and conflict with the batch, and marks them so that they are never resent. Resending them would reverse the order of writes. */
+  /**
+   * Called when a batch has taken effect, or may have. Finds the earlier writes that are still unanswered and
+   * conflict with the batch, and marks them so that they are never resent. Resending them would reverse the
+   * order of writes.
+   */
   #markEarlierWritesUnsafeToResend({ calls }: WriteBatch): void {
     const { requeued } = this.queue;
     if (requeued.length > 0) markUnsafeToResend(requeued, calls);
@@ -287,7 +302,10 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     this.scheduleSend();
   }
 
-  /** Fails the calls that the leader has skipped as stale, because their client had abandoned them or named an old epoch (see `WriteSequence`). Returns the batch with the remaining calls. */
+  /**
+   * Fails the calls that the leader has skipped as stale, because their client had abandoned them or named an
+   * old epoch (see `WriteSequence`). Returns the batch with the remaining calls.
+   */
   #refuseStale(batch: WriteBatch, staleCommands: StaleCommands): WriteBatch {
     const { term } = batch.leader;
     this.#writeFencing.setEpoch(term, staleCommands.generation);
@@ -308,7 +326,8 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     this.#markEarlierWritesUnsafeToResend(batch);
     this.recordCosts(batch, response.results);
     this.dependencies.newestSeen.recordBatch(response.results);
-    // A large response is fetched in parts. If a later part is lost, the write has taken effect, but the caller can't know that.
+    // A large response is fetched in parts. If a later part is lost, the write has taken effect, but the
+    // caller can't know that.
     const partSource = {
       member: batch.leader.member,
       lostFailure: unknownOutcome("timeout-connection-lost"),
@@ -368,7 +387,8 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     const { tracker, clock } = this.dependencies;
     const { leader } = tracker;
     if (leader === undefined) return;
-    // Once there is another leader, lift the ban on the leader that had restarted during its term. After a disk rollback, the same member may legitimately win the same term again.
+    // Once there is another leader, lift the ban on the leader that had restarted during its term. After a
+    // disk rollback, the same member may legitimately win the same term again.
     if (!isSameLeader(leader, this.#restartedLeader)) this.#restartedLeader = undefined;
     if (!isSameLeader(leader, this.#refusingLeader)) {
       this.#refusingLeader = undefined;
@@ -382,7 +402,11 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     this.scheduleSend();
   }
 
-  /** Sends a status request to a deposed leader, to fail its batches early if it is gone. It counts as gone if the broker reports no responders. It also counts as gone if the request times out while one of its batches is already overdue. */
+  /**
+   * Sends a status request to a deposed leader, to fail its batches early if it is gone. It counts as gone if
+   * the broker reports no responders. It also counts as gone if the request times out while one of its
+   * batches is already overdue.
+   */
   #failBatchesIfLeaderIsGone(member: MemberId): void {
     const { transport, subjects, clock } = this.dependencies;
     const { deposedGraceMs } = this.options;

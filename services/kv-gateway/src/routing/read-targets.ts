@@ -9,7 +9,8 @@ import type { UnresponsiveMembers } from "./unresponsive-members";
  * Which members get reads:
  * - "spread": all members, round robin.
  * - "leader": the leader, which needs no other member to find the read index.
- * - "auto": the leader while only one batch is in flight, for low latency. With more batches, the gateway's home member, or round robin if it has none.
+ * - "auto": the leader while only one batch is in flight, for low latency. With more batches, the gateway's
+ *   home member, or round robin if it has none.
  * - "home": the gateway's home member.
  */
 export type ReadPreference = "auto" | "spread" | "leader" | "home";
@@ -58,8 +59,8 @@ export class ReadTargets implements TargetSelector {
   /**
    * Chooses a member.
    *
-   * @param triedMembers Members that refused this batch or didn't respond. They are chosen again only if all have
-   *   been tried.
+   * @param triedMembers Members that refused this batch or didn't respond. They are chosen again only if all
+   *   have been tried.
    */
   choose(triedMembers: ReadonlySet<MemberId>, isOnlyBatchInFlight: boolean): MemberId | undefined {
     const members = this.options.learners ? this.directory.all : this.directory.voters;

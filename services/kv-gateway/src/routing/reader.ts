@@ -222,7 +222,13 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Read
       this.dependencies.newestSeen.recordBatch(response.results, areRevisionsHiddenFromClients);
       const partSource = { member, lostFailure: definiteFailure("timeout-connection-lost") };
       response.results.forEach((callResult, index) =>
-        settleFromResult(batch.calls[index]!, callResult, partSource, this.dependencies, isResponseBufferImmutable),
+        settleFromResult(
+          batch.calls[index]!,
+          callResult,
+          partSource,
+          this.dependencies,
+          isResponseBufferImmutable,
+        ),
       );
       return this.#finish(batch);
     }

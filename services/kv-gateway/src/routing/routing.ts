@@ -78,10 +78,14 @@ const LEASE_BATCHES_IN_FLIGHT = 16;
 /**
  * The options for expensive reads that a member runs in several steps, such as sorted ranges.
  *
- * Few batches may be in flight: the member runs these reads on one thread, so more at once would only make each slower. The timeout of an attempt is long, because an early retry would double the work.
+ * Few batches may be in flight: the member runs these reads on one thread, so more at once would only make
+ * each slower. The timeout of an attempt is long, because an early retry would double the work.
  */
 const STEPPED_READ_OPTIONS = { batchesInFlightMax: 2, attemptMs: 4000 };
-/** The maximum number of requests in a batch, for requests that list the keys of a lease. The batch is small because writes wait while the leader reads those keys. */
+/**
+ * The maximum number of requests in a batch, for requests that list the keys of a lease. The batch is small
+ * because writes wait while the leader reads those keys.
+ */
 const LISTED_LEASES_MAX = 4;
 /**
  * The maximum timeout of one attempt to read a large range. The first part of the response has up to 2 MiB,
@@ -106,7 +110,10 @@ export class Routing {
   readonly serializable: Reader;
   /** Large ranges have readers of their own, so that short reads don't wait for them. */
   readonly long: Readers;
-  /** The readers for sorted ranges and transactions that a member runs in many steps. Each such call is sent in a batch of its own, so that it takes no room in the batches of large ranges. */
+  /**
+   * The readers for sorted ranges and transactions that a member runs in many steps. Each such call is sent
+   * in a batch of its own, so that it takes no room in the batches of large ranges.
+   */
   readonly stepped: Readers;
   /**
    * The readers for users and roles. They have their own queues, so that a full queue of key reads doesn't
@@ -126,7 +133,10 @@ export class Routing {
    * out the jobs to keep two workers from getting the same job.
    */
   readonly jobPolls: Reader;
-  /** The reader that lists all leases. A gateway without a home member asks the leader first, so that a client sees a lease that it has just been granted. */
+  /**
+   * The reader that lists all leases. A gateway without a home member asks the leader first, so that a client
+   * sees a lease that it has just been granted.
+   */
   readonly leaseLister: Reader;
   readonly #unresponsiveMembers: UnresponsiveMembers;
   readonly #readers: readonly Pick<Reader, "idle" | "isFilling" | "close">[];
@@ -157,7 +167,8 @@ export class Routing {
     this.linearizable = this.#newReader(false, readPreference);
     this.serializable = this.#newReader(true, readPreference);
     this.authReaders = this.#newReaders(readPreference, () => ({ queue: this.#unthrottledQueueOptions }));
-    // Large reads prefer the gateway's home member. The home member must ask the leader for a read index, but that is cheaper than transferring a large response from another member.
+    // Large reads prefer the gateway's home member. The home member must ask the leader for a read index, but
+    // that is cheaper than transferring a large response from another member.
     const largeReadPreference = readPreference === "auto" ? "home" : readPreference;
     this.long = this.#newReaders(largeReadPreference, (serializable) => ({
       attemptMsMax: LONG_ATTEMPT_MS_MAX,
@@ -214,7 +225,10 @@ export class Routing {
     ];
   }
 
-  /** Returns the member id to put into all response headers. Clients expect one endpoint to report the same id every time, whichever member has served the request. */
+  /**
+   * Returns the member id to put into all response headers. Clients expect one endpoint to report the same id
+   * every time, whichever member has served the request.
+   */
   readonly answerAs = (): RespondAs => this.directory.homeMember ?? this.tracker.leader?.member;
 
   /** True if no call is running. */
@@ -248,7 +262,10 @@ export class Routing {
     };
   }
 
-  /** The options of a queue that accepts calls even while memory is short. Lease renewals need such a queue: the leases themselves may be what fills the memory, and they must still be renewed. */
+  /**
+   * The options of a queue that accepts calls even while memory is short. Lease renewals need such a queue:
+   * the leases themselves may be what fills the memory, and they must still be renewed.
+   */
   get #unthrottledQueueOptions(): CallQueueOptions {
     return { ...this.#queueOptions, memory: undefined };
   }

@@ -3,17 +3,25 @@ import { isSingleKey } from "@quorate/mvcc";
 import type { WriteCall } from "../call/routed-call";
 import { everyRange } from "./key-prefixes";
 
-/** The last writes that one connection has sent. Each write is identified by its `sendSequence`: its position in the order in which writes were first sent. */
+/**
+ * The last writes that one connection has sent. Each write is identified by its `sendSequence`: its position
+ * in the order in which writes were first sent.
+ */
 interface LastWrites {
   /** The number of the last write of any kind. */
   anyWrite: number;
-  /** The number of the last write that affects a range of keys or names no keys, such as a lease revocation. */
+  /**
+   * The number of the last write that affects a range of keys or names no keys, such as a lease revocation.
+   */
   multiKeyWrite: number;
   /** For each key, the number of the last write to it. */
   readonly byKey: Map<string, number>;
 }
 
-/** Marks the writes in `calls` that must not be sent again, by setting `laterWriteMayHaveApplied`. A write is marked if `sent` has a later write of the same connection that can touch the same key. */
+/**
+ * Marks the writes in `calls` that must not be sent again, by setting `laterWriteMayHaveApplied`. A write is
+ * marked if `sent` has a later write of the same connection that can touch the same key.
+ */
 export function markUnsafeToResend(calls: readonly WriteCall[], sent: readonly WriteCall[]): void {
   const lastWritesByConnection = new Map<string | undefined, LastWrites>();
   for (const call of sent.filter(needsOrdering)) {

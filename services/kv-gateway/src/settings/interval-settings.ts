@@ -5,7 +5,10 @@ const KEEPALIVE_MS_MAX = 2 ** 31 - 1;
 const PING_INTERVAL_MS_MIN = 1000;
 const PROGRESS_INTERVAL_MS_MIN = 100;
 
-/** Returns the schema for an option that is a time interval. As in etcd, it accepts any duration. A duration of 0 is replaced by `zeroMs`, and a duration out of range is clamped. */
+/**
+ * Returns the schema for an option that is a time interval. As in etcd, it accepts any duration. A duration
+ * of 0 is replaced by `zeroMs`, and a duration out of range is clamped.
+ */
 function intervalSchema(
   example: string,
   {

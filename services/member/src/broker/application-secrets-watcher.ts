@@ -18,11 +18,17 @@ type UpdateLogins = (logins: readonly BrokerLogin[]) => Promise<void>;
  */
 export class ApplicationSecretsWatcher {
   #logins: readonly BrokerLogin[];
-  /** The fingerprint of the directory's files at the last check. A fingerprint changes whenever a file changes. */
+  /**
+   * The fingerprint of the directory's files at the last check. A fingerprint changes whenever a file
+   * changes.
+   */
   #lastCheckedFingerprint: string | undefined;
   /** The fingerprint of the directory's files when they were last read successfully. */
   #lastReadFingerprint: string | undefined;
-  /** The fingerprint of the directory's files when an error was last logged, so that the error is logged only once. */
+  /**
+   * The fingerprint of the directory's files when an error was last logged, so that the error is logged only
+   * once.
+   */
   #lastLoggedFingerprint: string | undefined;
   /**
    * The logins that the broker currently accepts. They differ from `#logins` until the broker's configuration

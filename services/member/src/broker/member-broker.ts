@@ -63,7 +63,10 @@ export interface MemberBrokerDependencies {
   readonly peers: readonly string[];
   /** Peer URLs that the broker must not dial yet. A later call of `connect` can allow them. */
   readonly blockedUrls?: readonly string[] | undefined;
-  /** Set after `quorate recover`, while the former members are expected to rejoin. Their peer URLs may be unknown, so the broker must accept connections from any peer. */
+  /**
+   * Set after `quorate recover`, while the former members are expected to rejoin. Their peer URLs may be
+   * unknown, so the broker must accept connections from any peer.
+   */
   readonly expectsMembers: boolean;
   /** The cluster details that are encoded in the broker's server name. */
   readonly serverNameFields: Omit<ServerNameFields, "member">;
@@ -241,7 +244,8 @@ function createNatsProxy(
 }
 
 /**
- * Replaces port 0 in the peer URLs with a free port. Test tools start a single etcd with peer port 0, and expect the system to choose a port. But nats-server treats 0 as no port at all.
+ * Replaces port 0 in the peer URLs with a free port. Test tools start a single etcd with peer port 0, and
+ * expect the system to choose a port. But nats-server treats 0 as no port at all.
  *
  * The member list keeps port 0, so that the member's id doesn't depend on the chosen port.
  */
@@ -254,7 +258,9 @@ async function withChosenPeerPorts(options: MemberOptions): Promise<MemberOption
   if (urlsWithChosenPort.size === 0) return options;
   const listenPeerUrls = options.listenPeerUrls.map((url) => urlsWithChosenPort.get(url) ?? url);
   const advertisedUrls = advertisedPeerUrls(options);
-  const initialAdvertisePeerUrls = advertisedUrls.some((url) => url.endsWith(":0")) ? listenPeerUrls : advertisedUrls;
+  const initialAdvertisePeerUrls = advertisedUrls.some((url) => url.endsWith(":0"))
+    ? listenPeerUrls
+    : advertisedUrls;
   return { ...options, listenPeerUrls, initialAdvertisePeerUrls };
 }
 

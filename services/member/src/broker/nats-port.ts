@@ -17,7 +17,10 @@ export function localNatsUrl(port: number): string {
   return `nats://${LOOPBACK_HOST}:${port}`;
 }
 
-/** Chooses ports for a member's broker where the options don't set them. Each chosen port is reserved, so members that start at the same time get different ports. */
+/**
+ * Chooses ports for a member's broker where the options don't set them. Each chosen port is reserved, so
+ * members that start at the same time get different ports.
+ */
 export class NatsPorts implements Disposable {
   readonly #reservations = new PortReservations();
   /** The chosen ports, by the name of the file that stores each for the next start. */
@@ -38,7 +41,9 @@ export class NatsPorts implements Disposable {
       ? await this.#chooseUrl("nats-port", NATS_PORTS, isEncrypted ? proxyUrl : undefined)
       : access.listenNatsUrl;
     if (proxyUrl === undefined || isEncrypted) return { ...access, listenNatsUrl: url };
-    // A broker behind the NATS proxy can announce only one address to clients. But clients with a secret need to learn all of its addresses. So if there are several, these clients connect to the broker directly, and there is no proxy.
+    // A broker behind the NATS proxy can announce only one address to clients. But clients with a secret need
+    // to learn all of its addresses. So if there are several, these clients connect to the broker directly,
+    // and there is no proxy.
     if (natsAdmits === "with-secret" && hasSeveralAddresses(url))
       return { ...access, natsProxyUrl: undefined };
     return { ...access, natsProxyUrl: url, listenNatsUrl: await this.#chooseUrl("inner-port", [], url) };
@@ -57,7 +62,8 @@ export class NatsPorts implements Disposable {
   }
 
   /**
-   * Chooses a free port, and returns its URL. It tries the port of the last start, which is stored in `file`, then `preferredPorts`, and then any port.
+   * Chooses a free port, and returns its URL. It tries the port of the last start, which is stored in `file`,
+   * then `preferredPorts`, and then any port.
    *
    * @param excludedUrl An address that this process will listen on itself.
    */

@@ -31,9 +31,11 @@ const PEER_CHECK_INTERVAL_MS = 1000;
 const CHECKS_UNTIL_ALONE = 3;
 
 /**
- * Keeps track of the other members' peer URLs, as the applied member list has them. It passes the URLs to the running broker, and stores them in `member.json` for the next start.
+ * Keeps track of the other members' peer URLs, as the applied member list has them. It passes the URLs to the
+ * running broker, and stores them in `member.json` for the next start.
  *
- * Because the URLs come from the member list, members that have all moved find each other even if `member.json` is out of date.
+ * Because the URLs come from the member list, members that have all moved find each other even if
+ * `member.json` is out of date.
  */
 export class PeerTracker implements Disposable {
   #storedIdentity: Identity;

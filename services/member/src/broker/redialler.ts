@@ -9,7 +9,10 @@ export interface RediallerDependencies {
   readonly members: () => readonly Pick<NodeMember, "id" | "peerUrls">[];
   /** Returns the hexadecimal ids of the members that don't answer. */
   readonly unreachableIds: () => readonly string[];
-  /** Checks whether the broker has a route to a member. `isAbsent` is true if it has none. This tells a disconnected member from a member that is only busy. */
+  /**
+   * Checks whether the broker has a route to a member. `isAbsent` is true if it has none. This tells a
+   * disconnected member from a member that is only busy.
+   */
   readonly probe: (member: MemberId, done: (isAbsent: boolean) => void) => void;
   readonly redial: (peerUrls: readonly string[]) => void;
   readonly clock: Clock;
@@ -41,9 +44,13 @@ export class Redialler implements Disposable {
     const unreachedIds = unreachableIds();
     const allMembers = unreachedIds.length === 0 ? [] : members();
     const unresponsive = allMembers.filter(({ id }) => unreachedIds.includes(hexId(id)));
-    for (const id of this.#redialDelays.keys()) if (!unreachedIds.includes(hexId(id))) this.#redialDelays.delete(id);
+    for (const id of this.#redialDelays.keys())
+      if (!unreachedIds.includes(hexId(id))) this.#redialDelays.delete(id);
     for (const member of unresponsive) {
-      const redialDelay = this.#redialDelays.get(member.id) ?? { backOff: new BackOff(REDIAL_BACK_OFF), leftMs: 0 };
+      const redialDelay = this.#redialDelays.get(member.id) ?? {
+        backOff: new BackOff(REDIAL_BACK_OFF),
+        leftMs: 0,
+      };
       this.#redialDelays.set(member.id, redialDelay);
       redialDelay.leftMs -= REDIAL_CHECK_INTERVAL_MS;
       if (redialDelay.leftMs > 0) continue;

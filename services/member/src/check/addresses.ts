@@ -7,7 +7,8 @@ import type { MemberOptions } from "../options/member-options";
 /**
  * Checks that the process can listen on each address.
  *
- * @param ownCommand A piece of text by which this member's command line is recognized. If a process with this text holds the address, the member is already running, and the finding is only a warning.
+ * @param ownCommand A piece of text by which this member's command line is recognized. If a process with this
+ *   text holds the address, the member is already running, and the finding is only a warning.
  */
 export async function checkAddresses(
   plannedAddresses: readonly PlannedAddress[],
@@ -64,7 +65,10 @@ async function listenProblem(url: string): Promise<string | undefined> {
   }
 }
 
-/** Warns about each address that is open to anyone who can reach it. Authentication may protect a client address, but this check can't know that before the cluster runs. */
+/**
+ * Warns about each address that is open to anyone who can reach it. Authentication may protect a client
+ * address, but this check can't know that before the cluster runs.
+ */
 export function checkOpenAddresses(openAddresses: readonly OpenAddress[]): Finding[] {
   return openAddresses.map(({ flag, url, audience }) =>
     audience === "members"

@@ -14,7 +14,10 @@ import type { CheckPlan } from "./check-plan";
 import { RESPONSE_TIMEOUT_MS } from "./finding";
 import { oldProgramAdvice } from "./versions";
 
-/** The minimum `max_payload` that a broker must allow. Quorate splits large messages into fragments of 512 KiB, and each fragment needs room for its headers. */
+/**
+ * The minimum `max_payload` that a broker must allow. Quorate splits large messages into fragments of 512
+ * KiB, and each fragment needs room for its headers.
+ */
 const PAYLOAD_BYTES_MIN = 576 * 1024;
 
 const BROKER_ROLE_BY_SERVICE: Readonly<Record<CheckPlan["service"], BrokerRole>> = {
@@ -52,7 +55,9 @@ export async function checkBrokerLogin({
     const { login, ...access } = brokerAccess({ ...brokerLogin, natsUrl: brokers });
     const user = brokerUserOptions(clusterName, { roles: [BROKER_ROLE_BY_SERVICE[service]], user: login });
     const testSubjects =
-      BROKER_ROLE_BY_SERVICE[service] === "node" ? [new Subjects(clusterName).bootstrap(0n)] : user.needs.probes;
+      BROKER_ROLE_BY_SERVICE[service] === "node"
+        ? [new Subjects(clusterName).bootstrap(0n)]
+        : user.needs.probes;
     await using _transport = await connectWithRetry(
       { ...access, ...user, needs: { ...user.needs, probes: testSubjects }, name: "quorate check" },
       { waitMs: 0, logger: { warn: () => undefined } },

@@ -14,7 +14,10 @@ const DAY_MS = 86_400_000;
  *
  * @param nowMs Milliseconds since 1970.
  */
-export async function checkCertificate(plannedCertificate: PlannedCertificate, nowMs: number): Promise<Finding[]> {
+export async function checkCertificate(
+  plannedCertificate: PlannedCertificate,
+  nowMs: number,
+): Promise<Finding[]> {
   const { files, hosts } = plannedCertificate;
   const { cert: flag = "--cert-file", key: keyFlag = "--key-file" } = files.flags ?? {};
   try {

@@ -50,7 +50,10 @@ export interface PlannedCertificate {
   readonly allowedNames?: AllowedNames;
 }
 
-/** What a check before the start needs to know about a process: the addresses, files and brokers that its options name. */
+/**
+ * What a check before the start needs to know about a process: the addresses, files and brokers that its
+ * options name.
+ */
 export interface CheckPlan {
   readonly service: "member" | "raft-node" | "kv-gateway" | "watch-fanout";
   /** The data directory. `undefined` for a service that stores nothing. */
@@ -89,7 +92,10 @@ export interface PlannedData {
   readonly quotaBytes: number;
   /** The member's name and its cluster's name. Only set for `quorate member`. */
   readonly member: { readonly name: string; readonly cluster: string } | undefined;
-  /** The `--data-dir` flag and related flags. `dir` is that directory or a subdirectory of it. Only set for `quorate member`. */
+  /**
+   * The `--data-dir` flag and related flags. `dir` is that directory or a subdirectory of it. Only set for
+   * `quorate member`.
+   */
   readonly directoryOptions?: MemberDirectoryOptions;
 }
 
@@ -182,7 +188,10 @@ export function gatewayCheckPlan(options: GatewayProcessOptions): CheckPlan {
   };
 }
 
-/** Returns what to check before the start of a service that stores nothing, and serves only health and metrics endpoints. */
+/**
+ * Returns what to check before the start of a service that stores nothing, and serves only health and metrics
+ * endpoints.
+ */
 export function serviceCheckPlan(
   service: CheckPlan["service"],
   options: TlsSettings &

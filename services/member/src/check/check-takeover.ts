@@ -15,9 +15,12 @@ import { directoryToTakeOver, FREE_BYTES_MIN, isEtcdRunning, readRunningEtcd } f
 import { INCOMPLETE_REASON, checkPreparedData, type PreparedVerdict } from "../takeover/prepared-record";
 
 /**
- * The fixed part of the downtime when Quorate takes over from etcd. It covers stopping etcd, starting Quorate, choosing whose log to continue, and electing a leader.
+ * The fixed part of the downtime when Quorate takes over from etcd. It covers stopping etcd, starting
+ * Quorate, choosing whose log to continue, and electing a leader.
  *
- * The whole downtime is estimated from this constant and the two conversion rates below. For data that `quorate takeover prepare` has not converted in advance, the estimate is 1.2 to 2 times the measured time for restoring an etcd snapshot (tests/performance/RESULTS.md). That leaves a margin for slower machines.
+ * The whole downtime is estimated from this constant and the two conversion rates below. For data that
+ * `quorate takeover prepare` has not converted in advance, the estimate is 1.2 to 2 times the measured time
+ * for restoring an etcd snapshot (tests/performance/RESULTS.md). That leaves a margin for slower machines.
  */
 const FIXED_DOWNTIME_SECONDS = 4;
 const CONVERTED_BYTES_PER_SECOND = 60 * 1024 * 1024;
@@ -52,7 +55,9 @@ export async function checkTakeover(options: MemberOptions): Promise<Finding[]> 
     ...(await checkCertificates(plan)),
     ...(plan.peers === undefined ? [] : checkPeerFiles(plan.peers)),
   ];
-  // Decide which addresses must be free now. A running etcd occupies all listen addresses except the broker's, so those are checked only if etcd is stopped. The broker's address is checked only if `--listen-nats-url` sets it, because otherwise the member chooses a free port.
+  // Decide which addresses must be free now. A running etcd occupies all listen addresses except the
+  // broker's, so those are checked only if etcd is stopped. The broker's address is checked only if
+  // `--listen-nats-url` sets it, because otherwise the member chooses a free port.
   const addressesToCheck = plan.listenAddresses.filter(({ flag, url }) =>
     flag === "--listen-nats-url" ? url === options.givenNatsUrl : !isEtcdUp,
   );
@@ -174,7 +179,10 @@ function describePreparedData(verdict: PreparedVerdict, revision: number): Findi
   if (verdict.kind === "none") return warning(subject, { text: "there are none", remedy: PREPARE_REMEDY });
   if (verdict.kind === "usable") {
     const preparedRevision = verdict.record.progress.revision;
-    return ok(subject, `up to revision ${preparedRevision}; ${revision - preparedRevision} revisions are newer`);
+    return ok(
+      subject,
+      `up to revision ${preparedRevision}; ${revision - preparedRevision} revisions are newer`,
+    );
   }
   const why = verdict.kind === "unusable" ? verdict.why : INCOMPLETE_REASON;
   return warning(subject, { text: `a member would convert anew, because ${why}`, remedy: PREPARE_REMEDY });

@@ -32,7 +32,9 @@ export function checkDataDirectory(data: PlannedData): Finding[] {
   const writeFailures = checkWritable(dir);
   if (writeFailures.length > 0) return writeFailures;
   if (!statSync(path).isDirectory())
-    return [failure(FINDING_SUBJECT, { text: `${path} is not a directory`, remedy: "Use another --data-dir." })];
+    return [
+      failure(FINDING_SUBJECT, { text: `${path} is not a directory`, remedy: "Use another --data-dir." }),
+    ];
   const fileSystemWarning = fileSystemAdvice(kind);
   const spaceAdvice = freeSpaceAdvice(fileSystem, quotaBytes, usedBytes(dir));
   return [
@@ -66,14 +68,20 @@ export function checkWritable(dir: string): Finding[] {
   return [];
 }
 
-/** Reports a finding if the `member/` subdirectory of the data directory was replaced or removed since the last start. Returns `undefined` if the next start will continue with the same data. */
+/**
+ * Reports a finding if the `member/` subdirectory of the data directory was replaced or removed since the
+ * last start. Returns `undefined` if the next start will continue with the same data.
+ */
 function directoryChangeFindings(options: MemberDirectoryOptions): Finding[] | undefined {
   const remedy = "See docs/troubleshooting/members.md.";
   try {
     const verdict = classifyDataDirectory(options);
     if (verdict.kind === "refused")
       return [
-        failure(FINDING_SUBJECT, { text: describeDirectoryProblem(options.directory, verdict.problem), remedy }),
+        failure(FINDING_SUBJECT, {
+          text: describeDirectoryProblem(options.directory, verdict.problem),
+          remedy,
+        }),
       ];
     if (verdict.kind !== "outdated") return undefined;
     const text = `in ${options.directory}, ${DIRECTORY_CHANGE_TEXTS[verdict.change]}, so the next start leaves the former data behind`;
@@ -116,11 +124,16 @@ function contentFindings({ dir, nodeDir, member }: PlannedData): Finding[] {
       ownershipFinding,
     ];
   } catch (error) {
-    return [failure(FINDING_SUBJECT, { text: messageOf(error), remedy: "See docs/troubleshooting/members.md." })];
+    return [
+      failure(FINDING_SUBJECT, { text: messageOf(error), remedy: "See docs/troubleshooting/members.md." }),
+    ];
   }
 }
 
-/** Returns text for a finding that says where the Raft log ends. An operator with several old data directories needs this to pick the most up-to-date one: the one with the highest term, and then the highest index. */
+/**
+ * Returns text for a finding that says where the Raft log ends. An operator with several old data directories
+ * needs this to pick the most up-to-date one: the one with the highest term, and then the highest index.
+ */
 function describeLogEnd(nodeDir: string): string {
   const end = readAnchor(nodeDir)?.last;
   return end === undefined ? "" : `: its log ends with entry ${end.index} of term ${end.term}`;

@@ -37,7 +37,9 @@ function listeningSocketInodes(tablePath: string, port: number): string[] {
     .split("\n")
     .slice(1)
     .map((line) => line.trim().split(/\s+/))
-    .filter(([, localAddress = "", , state]) => localAddress.endsWith(portSuffix) && state === TCP_STATE_LISTEN)
+    .filter(
+      ([, localAddress = "", , state]) => localAddress.endsWith(portSuffix) && state === TCP_STATE_LISTEN,
+    )
     .map((columns) => `socket:[${columns[9]}]`);
 }
 

@@ -18,7 +18,8 @@ const LOGINS: readonly PlannedLogin[] = [
   // The member itself. It gets permissions for any member id, because a joining member doesn't know its id
   // yet.
   { name: "member", roles: ["node", "gateway", "fanout", "client"], member: "*" },
-  // Used by `quorate` commands, through `--broker-credentials`. Any OS user who may read this directory can use it.
+  // Used by `quorate` commands, through `--broker-credentials`. Any OS user who may read this directory can
+  // use it.
   { name: "admin", roles: ["admin"] },
   // For a backup agent on this host.
   { name: "backup", roles: ["backup"] },

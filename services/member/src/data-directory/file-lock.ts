@@ -1,7 +1,10 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { closeSync, openSync } from "node:fs";
 
-/** The operations of `flock`: `LOCK_SH` is a shared lock, `LOCK_EX` an exclusive lock, and `LOCK_NB` means don't wait. */
+/**
+ * The operations of `flock`: `LOCK_SH` is a shared lock, `LOCK_EX` an exclusive lock, and `LOCK_NB` means
+ * don't wait.
+ */
 const LOCK_SH = 1;
 const LOCK_EX = 2;
 const LOCK_NB = 4;
@@ -14,7 +17,8 @@ export async function loadFileLocks(): Promise<void> {
 }
 
 /**
- * Locks a file with `flock`, as etcd locks its database. The lock is released when the process ends, at the latest. Processes in other containers see the lock too.
+ * Locks a file with `flock`, as etcd locks its database. The lock is released when the process ends, at the
+ * latest. Processes in other containers see the lock too.
  *
  * @param kind With "exclusive", the file is created if it is missing.
  * @returns `undefined` if another process has the lock.

@@ -8,9 +8,11 @@ import { readFileSync, statSync } from "node:fs";
 const PROC_LOCKS_LINE = /\b(?:FLOCK|POSIX)\s+\S+\s+WRITE\s+(-?\d+)\s+([0-9a-f]+):([0-9a-f]+):(\d+)\s/;
 
 /**
- * Returns the id of the process that has locked the file `path`. etcd and RocksDB lock their databases in this way.
+ * Returns the id of the process that has locked the file `path`. etcd and RocksDB lock their databases in
+ * this way.
  *
- * Returns `undefined` if there is no lock, or if the platform doesn't reveal locks. On such a platform, only a port conflict keeps two programs from running on one directory.
+ * Returns `undefined` if there is no lock, or if the platform doesn't reveal locks. On such a platform, only
+ * a port conflict keeps two programs from running on one directory.
  */
 export function lockHolder(path: string): number | undefined {
   try {

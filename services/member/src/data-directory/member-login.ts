@@ -4,7 +4,10 @@ import { join, resolve } from "node:path";
 import { resolveMemberDirectory, readMemberIdentity } from "@quorate/member-directory";
 import { brokerCredentialsPath } from "./broker-files";
 
-/** How a command connects to the cluster through a member on this machine. The fields are the values for the command's flags. */
+/**
+ * How a command connects to the cluster through a member on this machine. The fields are the values for the
+ * command's flags.
+ */
 export interface MemberLogin {
   readonly natsUrl: string;
   readonly cluster: string;
@@ -52,8 +55,10 @@ export function defaultDirectories(): string[] {
 /**
  * Finds the broker's address and a NATS user's secret in the data directory of a `quorate member`.
  *
- * @param address "public" selects the NATS proxy's address, if there is one. "inner" selects the address of the broker itself, which needs no certificate.
- * @returns `undefined` if no member with an embedded broker has run there, or if the current OS user may not read the files.
+ * @param address "public" selects the NATS proxy's address, if there is one. "inner" selects the address of
+ *   the broker itself, which needs no certificate.
+ * @returns `undefined` if no member with an embedded broker has run there, or if the current OS user may not
+ *   read the files.
  */
 export function memberLogin(
   directory: string,

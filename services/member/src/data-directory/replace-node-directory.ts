@@ -5,7 +5,11 @@ import { BOOTSTRAP_FILE, nextFormerName, RECORD_FILE, moveInto } from "@quorate/
 import { listDataDirectory } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
 
-/** Replaces the raft-node's directory (`member/`) with `stagedDirectory`, into which an initial member has restored `--initial-backup`. If the process is killed before the final rename, the member looks as if it had lost its disk. */
+/**
+ * Replaces the raft-node's directory (`member/`) with `stagedDirectory`, into which an initial member has
+ * restored `--initial-backup`. If the process is killed before the final rename, the member looks as if it
+ * had lost its disk.
+ */
 export async function replaceNodeDirectory(
   nodeDir: string,
   stagedDirectory: string,

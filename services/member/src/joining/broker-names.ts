@@ -5,11 +5,16 @@ import type { Ancestor } from "@quorate/lineage";
 import { reusesClusterName } from "@quorate/member-directory";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 
-/** Matches a NATS cluster name of Quorate: the cluster's name, optionally followed by `~` and the cluster id. */
+/**
+ * Matches a NATS cluster name of Quorate: the cluster's name, optionally followed by `~` and the cluster id.
+ */
 const BROKER_CLUSTER_PATTERN = /^([A-Za-z0-9_-]{1,64})(?:~[0-9a-f]{1,16})?$/;
 /** Matches a split-brain report that is encoded as a NATS cluster name: see `encodeSideReport`. */
 const SIDE_REPORT_PATTERN = /^claim~([a-z]+)~([0-9a-f]{1,16})~([0-9a-f]{1,16})~(\d{1,16})$/;
-/** Matches the part of a server name that lists the clusters which recoveries have replaced: see `formatAncestorsTag`. */
+/**
+ * Matches the part of a server name that lists the clusters which recoveries have replaced: see
+ * `formatAncestorsTag`.
+ */
 const ANCESTORS_TAG = /\.after-([0-9a-f]{1,16}(?:_[0-9a-f]{1,16})*)\.(?:forks1-([\d_-]+)\.)?/;
 /** Matches the etcd cluster id that a server name contains during a takeover from etcd. */
 const ETCD_CLUSTER_ID_TAG = /^.*\.etcd-([0-9a-f]{1,16})\./;
@@ -26,7 +31,10 @@ export function brokerClusterOf(cluster: string, clusterId: bigint): string {
   return reusesClusterName(clusterId) ? `${cluster}~${hexId(clusterId)}` : cluster;
 }
 
-/** Returns the NATS cluster name by which a clone announces itself. A clone is a cluster that was started from copied disks. It dials the original cluster with this name, so that the original learns of it. */
+/**
+ * Returns the NATS cluster name by which a clone announces itself. A clone is a cluster that was started from
+ * copied disks. It dials the original cluster with this name, so that the original learns of it.
+ */
 export function cloneNameOf(brokerCluster: string): string {
   return `${brokerCluster}~copy`;
 }
@@ -63,7 +71,10 @@ export function parseBrokerName(brokerCluster: string): BrokerName | undefined {
   return cluster === undefined ? undefined : { cluster, brokerCluster };
 }
 
-/** The facts that a member encodes in its broker's server name. A broker reveals only that name to a peer that it rejects, so the name is the only way to tell such a peer anything. */
+/**
+ * The facts that a member encodes in its broker's server name. A broker reveals only that name to a peer that
+ * it rejects, so the name is the only way to tell such a peer anything.
+ */
 export interface ServerNameFields {
   readonly member: string;
   /** The earlier clusters that the member's cluster has replaced in recoveries. */
@@ -91,7 +102,8 @@ export function parseServerName(serverName: string): ServerNameFields {
 }
 
 /**
- * Encodes the ancestors (the clusters that recoveries have replaced) for the server name, as `.after-IDS.forks1-DETAILS.`. The 1 is the version of the format.
+ * Encodes the ancestors (the clusters that recoveries have replaced) for the server name, as
+ * `.after-IDS.forks1-DETAILS.`. The 1 is the version of the format.
  *
  * The details of each ancestor are numbers joined by `-`, with 0 for unknown:
  * - The ancestor's nonce (`mark`).
@@ -120,8 +132,16 @@ function formatAncestorsTag(ancestors: readonly Ancestor[]): string {
 function parseAncestorsTag(serverName: string): Ancestor[] {
   const [, ids, details = ""] = ANCESTORS_TAG.exec(serverName) ?? [];
   return (ids?.split("_") ?? []).map((id, position) => {
-    const [mark = 0, term = 0, index = 0, revision = 0, replacedAt, failoverFlag, inPlaceFlag, nextRevision = 0] =
-      details.split("_")[position]?.split("-").map(Number) ?? [];
+    const [
+      mark = 0,
+      term = 0,
+      index = 0,
+      revision = 0,
+      replacedAt,
+      failoverFlag,
+      inPlaceFlag,
+      nextRevision = 0,
+    ] = details.split("_")[position]?.split("-").map(Number) ?? [];
     return {
       clusterId: parseHexId(id),
       mark: mark || undefined,

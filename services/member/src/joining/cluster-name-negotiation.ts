@@ -12,7 +12,10 @@ export class OtherClusterNameError extends Error {
 
   constructor(
     readonly cluster: string,
-    /** Members normally adopt the cluster name that sorts first alphabetically. This is true if this member's name sorted first, but the other members did not adopt it. */
+    /**
+     * Members normally adopt the cluster name that sorts first alphabetically. This is true if this member's
+     * name sorted first, but the other members did not adopt it.
+     */
     readonly gaveUpPreferredName = false,
   ) {
     super(`the other members call the cluster ${cluster}`);
@@ -24,24 +27,36 @@ export interface ClusterNameNegotiationOptions {
   /** The id of the etcd cluster. */
   readonly clusterId: bigint;
   readonly peerUrls: readonly string[];
-  /** True if this member has already given up its cluster name although that name sorted first alphabetically (see {@link OtherClusterNameError}). It must then not switch again just because a peer's name sorts first. */
+  /**
+   * True if this member has already given up its cluster name although that name sorted first alphabetically
+   * (see {@link OtherClusterNameError}). It must then not switch again just because a peer's name sorts
+   * first.
+   */
   readonly gaveUpPreferredName: boolean;
 }
 
 const SERVER_INFO_TIMEOUT_MS = 1000;
 const POLL_INTERVAL_MS = 200;
-/** How long this member waits for a peer to adopt this member's cluster name, if that name sorts first. A peer that keeps its own name for longer has finished its takeover from etcd, and can no longer change the name. */
+/**
+ * How long this member waits for a peer to adopt this member's cluster name, if that name sorts first. A peer
+ * that keeps its own name for longer has finished its takeover from etcd, and can no longer change the name.
+ */
 const NAME_FINAL_AFTER_MS = 3000;
 
 /**
  * Makes the members that take over an etcd cluster agree on one cluster name.
  *
- * The name comes from `--initial-cluster-token`, which may differ between the members of an etcd cluster. But only brokers with the same cluster name connect. So all members adopt the name that sorts first alphabetically.
+ * The name comes from `--initial-cluster-token`, which may differ between the members of an etcd cluster. But
+ * only brokers with the same cluster name connect. So all members adopt the name that sorts first
+ * alphabetically.
  *
  * This name only lets them connect. They then decide the final name in a Paxos ballot.
  */
 export class ClusterNameNegotiation implements Disposable {
-  /** The cluster names of peers that differ from this member's name, by peer URL. `since` is when the name was first seen. */
+  /**
+   * The cluster names of peers that differ from this member's name, by peer URL. `since` is when the name was
+   * first seen.
+   */
   readonly #otherNames = new Map<string, { readonly cluster: string; readonly since: number }>();
   #isDisposed = false;
 
@@ -103,7 +118,11 @@ export class ClusterNameNegotiation implements Disposable {
   }
 }
 
-/** Returns true if members should adopt the cluster name `name` rather than `other`. The alphabetically first name wins. The default name always loses, because members that joined etcd later often have no token of their own. */
+/**
+ * Returns true if members should adopt the cluster name `name` rather than `other`. The alphabetically first
+ * name wins. The default name always loses, because members that joined etcd later often have no token of
+ * their own.
+ */
 function isPreferredName(name: string, other: string): boolean {
   const defaultName = MEMBER_OPTIONS.initialClusterToken.default;
   return name !== defaultName && (other === defaultName || name < other);

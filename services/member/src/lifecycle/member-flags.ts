@@ -5,10 +5,16 @@ import { brokerClusterOf } from "../joining/broker-names";
 import type { MemberOptions } from "../options/member-options";
 import { memberSettingsOf, nodeOptionsOf } from "../settings/service-options";
 
-/** How long a starting member waits for other members' brokers to connect to it. The brokers of members that joined later dial the initial members every second. */
+/**
+ * How long a starting member waits for other members' brokers to connect to it. The brokers of members that
+ * joined later dial the initial members every second.
+ */
 const INCOMING_CONNECTION_WAIT_MS = 1500;
 
-/** Returns the settings from which `quorate member` decides how to start, for example whether to bootstrap or to join. They are the settings of its raft-node, plus those that depend on its embedded broker. */
+/**
+ * Returns the settings from which `quorate member` decides how to start, for example whether to bootstrap or
+ * to join. They are the settings of its raft-node, plus those that depend on its embedded broker.
+ */
 export function memberFlagsOf(options: MemberOptions): Flags {
   const settings = memberSettingsOf(options);
   const flags = toLifecycleFlags(nodeOptionsOf(options, settings));

@@ -86,11 +86,18 @@ export interface MemberHostDependencies {
   readonly revoked: () => void;
 }
 
-/** Does the disk and network I/O that `quorate member` needs while it decides how to start. It extends `NodeHost`, which does the same for a raft-node. It adds what only a member has: an embedded broker, and a data directory in etcd's layout. */
+/**
+ * Does the disk and network I/O that `quorate member` needs while it decides how to start. It extends
+ * `NodeHost`, which does the same for a raft-node. It adds what only a member has: an embedded broker, and a
+ * data directory in etcd's layout.
+ */
 export class MemberHost extends NodeHost implements RunningMemberHost {
   /** The member's embedded broker. `undefined` if the member uses external brokers (`--nats-url`). */
   broker: MemberBroker | undefined;
-  /** Answers health probes during long work at the start, such as a restore, while the gateway isn't running yet. */
+  /**
+   * Answers health probes during long work at the start, such as a restore, while the gateway isn't running
+   * yet.
+   */
   readonly probes = new StartProbes();
   #flags: Flags;
   #serverInfoProber: ServerInfoProber;
@@ -102,13 +109,18 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
    */
   #credentialsFileId: string | undefined;
   #natsPorts: NatsPorts | undefined;
-  /** Listens at the peer URLs while this member joins, to learn the cluster name of the brokers that dial it. */
+  /**
+   * Listens at the peer URLs while this member joins, to learn the cluster name of the brokers that dial it.
+   */
   #incomingDialListener: ClusterNameListener | undefined;
   /** The etcd data directory that this member is about to take over, if any. */
   #etcdData: EtcdDirectory | undefined;
   /** A broker connection with the role `client`, for requests to the gateways of other members. */
   #clientTransport: Transport | undefined;
-  /** The latest summary of this member's own data. If the data are retired (barred from voting), the member reports this summary to `quorate recover`. */
+  /**
+   * The latest summary of this member's own data. If the data are retired (barred from voting), the member
+   * reports this summary to `quorate recover`.
+   */
   #ownData: QueryResponses["ownData"] | undefined;
   /** The broker connection on which the member answers `quorate recover` while its data are retired. */
   #retiredDataTransport: Transport | undefined;
@@ -405,9 +417,11 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
   }
 
   /**
-   * Returns the work that a start must do first. An interrupted in-place recovery must be finished before the data directory is checked ("settling").
+   * Returns the work that a start must do first. An interrupted in-place recovery must be finished before the
+   * data directory is checked ("settling").
    *
-   * In the middle of such a recovery, the files have two different cluster ids. The check would conclude that an operator has replaced `member/`.
+   * In the middle of such a recovery, the files have two different cluster ids. The check would conclude that
+   * an operator has replaced `member/`.
    */
   #firstUnfinishedWork(): UnfinishedWork {
     const nodeDir = this.#detectedNodeDir;
@@ -416,7 +430,10 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
       : "settling";
   }
 
-  /** Returns the split-brain reports that another cluster has sent, encoded as the cluster names of refused broker connections. */
+  /**
+   * Returns the split-brain reports that another cluster has sent, encoded as the cluster names of refused
+   * broker connections.
+   */
   #sideReports(): SideReport[] {
     return (this.broker?.refusedClusters() ?? []).flatMap((name) => parseSideReport(name) ?? []);
   }
@@ -446,7 +463,9 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     await checkOwnAddresses(this.memberOptions);
     const etcdDataDirectory = this.#hasOwnData() ? undefined : etcdDirectory(options);
     this.#etcdData =
-      etcdDataDirectory === undefined ? undefined : readEtcdDirectory({ directory: etcdDataDirectory, walDir: options.walDir });
+      etcdDataDirectory === undefined
+        ? undefined
+        : readEtcdDirectory({ directory: etcdDataDirectory, walDir: options.walDir });
     if (etcdDataDirectory !== undefined) tryMarkTakeover(etcdDataDirectory, { logger });
     this.#isDirectoryChecked = true;
   }

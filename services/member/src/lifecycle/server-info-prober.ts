@@ -9,7 +9,10 @@ import { advertisedPeerUrls } from "../options/initial-member-check";
 
 type ProbeResults = QueryResponses["serverInfos"];
 
-/** The timeout for reading a peer broker's server info, by the purpose of the probe. The timeouts for "start" and "check" are short, because each start of a member waits that long for a peer whose machine is off. */
+/**
+ * The timeout for reading a peer broker's server info, by the purpose of the probe. The timeouts for "start"
+ * and "check" are short, because each start of a member waits that long for a peer whose machine is off.
+ */
 const PROBE_TIMEOUT_MS: Readonly<Record<ProbePurpose, number>> = {
   start: 700,
   check: 700,
@@ -37,7 +40,10 @@ const PEER_URL_HINT = "Give a member's peer URL, which usually has port 2380";
 export class ServerInfoProber {
   /** The results that `probeCached` returns. `urls` holds the probed URLs, joined by commas. */
   #cachedProbe: { readonly urls: string; results: ProbeResults; refreshAt: number } | undefined;
-  /** The cached server infos of connected members. `addresses` holds the IP addresses to which the member's URL resolved when it was probed. `until` is when the entry expires. */
+  /**
+   * The cached server infos of connected members. `addresses` holds the IP addresses to which the member's
+   * URL resolved when it was probed. `until` is when the entry expires.
+   */
   #reusableServerInfos: readonly {
     readonly serverInfo: PeerServerInfo;
     readonly addresses: string;
@@ -63,7 +69,11 @@ export class ServerInfoProber {
     const probes = urls.map((url) =>
       probePeer(
         url,
-        { purpose, graceMs: urlsWithLongTimeout.includes(url) ? CONNECTED_PEER_GRACE_MS : 0, ownId: this.ownId() },
+        {
+          purpose,
+          graceMs: urlsWithLongTimeout.includes(url) ? CONNECTED_PEER_GRACE_MS : 0,
+          ownId: this.ownId(),
+        },
         reader,
       ),
     );
@@ -77,9 +87,11 @@ export class ServerInfoProber {
   }
 
   /**
-   * Probes the peers with the purpose "check", but reuses the last server info of each member that is still connected. That saves both sides a TLS handshake.
+   * Probes the peers with the purpose "check", but reuses the last server info of each member that is still
+   * connected. That saves both sides a TLS handshake.
    *
-   * A member is probed anyway if its host name now resolves to other addresses. The open connection survives such a change in DNS, but a new connection may lead to another cluster, which a recovery has created.
+   * A member is probed anyway if its host name now resolves to other addresses. The open connection survives
+   * such a change in DNS, but a new connection may lead to another cluster, which a recovery has created.
    *
    * @param connectedUrls The peer URLs of the members that have just responded over the open connections.
    * @param brokerCluster The cluster name of this member's broker. Server info with another name is never
@@ -116,10 +128,18 @@ export class ServerInfoProber {
    * ServerInfoReader.announceCluster}.
    */
   announceClusterName(url: string, cluster: string): void {
-    new ServerInfoReader(this.options, [url], { isShortLived: true }).announceCluster(url, cluster, CONNECTED_PEER_GRACE_MS);
+    new ServerInfoReader(this.options, [url], { isShortLived: true }).announceCluster(
+      url,
+      cluster,
+      CONNECTED_PEER_GRACE_MS,
+    );
   }
 
-  /** Probes the peers with the purpose "check", for callers that poll. Only the first call waits for the results. Later calls return the cached results, and refresh them in the background. So a peer whose machine is off doesn't slow down the caller. */
+  /**
+   * Probes the peers with the purpose "check", for callers that poll. Only the first call waits for the
+   * results. Later calls return the cached results, and refresh them in the background. So a peer whose
+   * machine is off doesn't slow down the caller.
+   */
   async probeCached(urls: readonly string[]): Promise<ProbeResults> {
     const cached = this.#cachedProbe;
     const nextRefreshAt = (): number => this.clock.now() + CACHE_REFRESH_MS;
@@ -173,7 +193,9 @@ async function probePeer(
   const readInfo = (): ReturnType<ServerInfoReader["read"]> =>
     reader.read(url, PROBE_TIMEOUT_MS[purpose], graceMs);
   const firstAttempt = await readInfo();
-  // "turned-away" means that the peer closed the connection without sending a byte. The peer has then either refused this member's certificate or just exited, and a second attempt tells which. A peer whose broker doesn't listen yet would look the same, but the peer's `PeerRelay.accept` prevents that case.
+  // "turned-away" means that the peer closed the connection without sending a byte. The peer has then either
+  // refused this member's certificate or just exited, and a second attempt tells which. A peer whose broker
+  // doesn't listen yet would look the same, but the peer's `PeerRelay.accept` prevents that case.
   const serverInfo =
     purpose === "join" && "code" in firstAttempt && firstAttempt.code === "turned-away"
       ? await readInfo()

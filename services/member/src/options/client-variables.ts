@@ -17,9 +17,10 @@ export function withoutClientVariables(
 ): { readonly env: Environment; readonly warnings: readonly string[] } {
   const usesExternalBrokers =
     argv.some((arg) => /^--?nats-url(=|$)/.test(arg)) || Boolean(env["ETCD_NATS_URL"]);
-  // With --nats-url, the member logs in at external brokers, so the broker login variables may be meant for it.
-  const ignoredNames = ["QUORATE_NATS_URL", ...(usesExternalBrokers ? [] : BROKER_LOGIN_VARIABLES)].filter((name) =>
-    Boolean(env[name]),
+  // With --nats-url, the member logs in at external brokers, so the broker login variables may be meant for
+  // it.
+  const ignoredNames = ["QUORATE_NATS_URL", ...(usesExternalBrokers ? [] : BROKER_LOGIN_VARIABLES)].filter(
+    (name) => Boolean(env[name]),
   );
   if (ignoredNames.length === 0) return { env, warnings: [] };
   const keptVariables = Object.entries(env).filter(([name]) => !ignoredNames.includes(name));

@@ -45,7 +45,10 @@ const FLAGS_BY_GROUP: Readonly<Record<string, Readonly<Record<string, string>>>>
   "discovery-config": { endpoints: "discovery-endpoints", token: "discovery-token" },
 };
 
-/** Matches the names of the sections `client-transport-security` and `peer-transport-security`, even if they are mistyped. */
+/**
+ * Matches the names of the sections `client-transport-security` and `peer-transport-security`, even if they
+ * are mistyped.
+ */
 const SECURITY_GROUP = /transport|security/;
 
 export interface ConfigurationFile {
@@ -129,7 +132,8 @@ function flattenSettings(path: string, document: Settings): FileSetting[] {
     return [...setting].flatMap(([innerName, innerSetting]): FileSetting[] => {
       if (innerSetting === undefined) return [];
       const flag =
-        flagBySettingName.get(innerName) ?? (isForSecurity ? guessFlag(name, innerName) : `${name}.${innerName}`);
+        flagBySettingName.get(innerName) ??
+        (isForSecurity ? guessFlag(name, innerName) : `${name}.${innerName}`);
       return [
         {
           source: `${name}.${innerName}`,
@@ -152,14 +156,16 @@ function guessFlag(group: string, name: string): string {
   const flagBySettingName = new Map(Object.entries(FLAGS_BY_GROUP[`${sectionKind}-transport-security`]!));
   if (name.endsWith("skip-client-san-verification")) return "peer-skip-client-san-verification";
   const appliesToBothSides = /^(?:cipher-suites|tls-m..-version)$/.test(name);
-  if (sectionKind === "client" || appliesToBothSides || name.startsWith("peer-")) return flagBySettingName.get(name) ?? name;
+  if (sectionKind === "client" || appliesToBothSides || name.startsWith("peer-"))
+    return flagBySettingName.get(name) ?? name;
   return flagBySettingName.get(name) ?? `peer-${name}`;
 }
 
 function settingToFlags(path: string, source: string, name: string, setting: Setting): GivenFlag[] {
   if (isSettings(setting)) throw configFileError(path, `${source} needs a single value`);
   const text = formatSetting(name, setting);
-  // An empty value counts as an unset flag. The exception is `initial-cluster-token`, where an empty token differs from the default token.
+  // An empty value counts as an unset flag. The exception is `initial-cluster-token`, where an empty token
+  // differs from the default token.
   return text === "" && name !== "initial-cluster-token" ? [] : [{ source, name, value: text }];
 }
 
@@ -176,7 +182,8 @@ function formatSetting(name: string, setting: Exclude<Setting, Settings>): strin
  */
 function formatSingleValue(name: string, { value, text }: SingleValue): string {
   const valueKind = etcdFlag(name)?.value;
-  // Text flags keep the value exactly as the file spells it. `auto-compaction-retention` is an exception. It is a text flag only because it may also hold a duration, so a number uses its parsed value.
+  // Text flags keep the value exactly as the file spells it. `auto-compaction-retention` is an exception. It
+  // is a text flag only because it may also hold a duration, so a number uses its parsed value.
   if (valueKind === "text" && name !== "auto-compaction-retention") return text;
   if (valueKind === "duration" && typeof value === "number") return `${BigInt(Math.round(value))}ns`;
   if (valueKind === "switch" && typeof value === "string") {

@@ -93,10 +93,14 @@ function queryDns(services: readonly string[], hosts: readonly string[]): DnsRes
     })();`;
   const searchNamesByService = services.map((service) => dnsSearchNames(service));
   // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
-  const { stdout } = spawnSync(process.execPath, ["-e", script, JSON.stringify([searchNamesByService, hosts])], {
-    encoding: "utf8",
-    timeout: DNS_TIMEOUT_MS,
-  });
+  const { stdout } = spawnSync(
+    process.execPath,
+    ["-e", script, JSON.stringify([searchNamesByService, hosts])],
+    {
+      encoding: "utf8",
+      timeout: DNS_TIMEOUT_MS,
+    },
+  );
   return stdout === "" ? { targets: [], addresses: {} } : (JSON.parse(stdout) as DnsResponses);
 }
 

@@ -1,4 +1,7 @@
-/** How etcd reads the value of a flag. A "switch" is a boolean flag, and never takes the next argument as its value. All other kinds do. A "text" flag with an empty value counts as not given. */
+/**
+ * How etcd reads the value of a flag. A "switch" is a boolean flag, and never takes the next argument as its
+ * value. All other kinds do. A "text" flag with an empty value counts as not given.
+ */
 export type FlagKind = "switch" | "text" | "integer" | "duration";
 
 /** What one of etcd's flags does when it is given to a Quorate member. */
@@ -10,7 +13,8 @@ export type FlagEffect =
   /**
    * The flag has no effect. The member starts, and logs `why` as a warning.
    *
-   * For a boolean flag, `always` is the value that matches how Quorate always behaves. Giving the flag that value causes no warning.
+   * For a boolean flag, `always` is the value that matches how Quorate always behaves. Giving the flag that
+   * value causes no warning.
    */
   | { readonly kind: "ignored"; readonly why: string; readonly always: boolean }
   /**
@@ -70,7 +74,10 @@ const SLOW_REQUESTS_IN_METRICS = "metrics and traces show slow requests";
 const ZERO_MEANS_DEFAULT_NOTE = "0 means the default.";
 const OBSOLETE_IN_ETCD_REASON = "it has no effect in etcd either";
 
-/** All flags of etcd 3.4 to 3.7 and their effect in Quorate, grouped as in `etcd --help`. Many flags have the prefix `experimental-` in some etcd versions. They are listed without it, and both spellings are accepted. */
+/**
+ * All flags of etcd 3.4 to 3.7 and their effect in Quorate, grouped as in `etcd --help`. Many flags have the
+ * prefix `experimental-` in some etcd versions. They are listed without it, and both spellings are accepted.
+ */
 export const ETCD_FLAGS = {
   Member: {
     name: supportedFlag("text"),

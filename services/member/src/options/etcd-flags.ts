@@ -47,14 +47,20 @@ const INTEGER_FLAG_RANGES: Readonly<Record<string, readonly [min: number, max: n
   "snapshot-catchup-entries": [1, 100_000_000],
 };
 
-/** For each of these flags, etcd uses its default if the value is below the number listed here. That matters because generated configuration files write 0 for "not set". */
+/**
+ * For each of these flags, etcd uses its default if the value is below the number listed here. That matters
+ * because generated configuration files write 0 for "not set".
+ */
 const USE_DEFAULT_BELOW: Readonly<Record<string, number | undefined>> = {
   "auth-token-ttl": 1,
   "bcrypt-cost": 4,
   "self-signed-cert-validity": 1,
 };
 
-/** Functions that clean up a flag's value, for the flags where etcd accepts more spellings than Quorate's option parser. */
+/**
+ * Functions that clean up a flag's value, for the flags where etcd accepts more spellings than Quorate's
+ * option parser.
+ */
 const NORMALIZERS: Readonly<Record<string, ((text: string) => string) | undefined>> = {
   "initial-cluster": normalizeList,
   "listen-client-urls": normalizeList,
@@ -84,9 +90,12 @@ export function withoutExperimentalPrefix(name: string): string {
 }
 
 /**
- * Splits arguments into flags, as Go's package `flag` does: one dash or two, `--name value` or `--name=value`. A switch (boolean flag) never takes the next argument as its value, and any other flag always does.
+ * Splits arguments into flags, as Go's package `flag` does: one dash or two, `--name value` or
+ * `--name=value`. A switch (boolean flag) never takes the next argument as its value, and any other flag
+ * always does.
  *
- * @returns The flags in `given`. `rest` has the other arguments, such as `--help`, which go unchanged to the parser of the member's options.
+ * @returns The flags in `given`. `rest` has the other arguments, such as `--help`, which go unchanged to the
+ *   parser of the member's options.
  */
 export function flagsOfArguments(
   argv: readonly string[],
@@ -123,10 +132,12 @@ function takesNoValue(name: string, nextArg: string, switches: ReadonlySet<strin
 }
 
 /**
- * Converts etcd's environment variables, such as `ETCD_LISTEN_CLIENT_URLS`, to flags. An empty variable counts as unset.
+ * Converts etcd's environment variables, such as `ETCD_LISTEN_CLIENT_URLS`, to flags. An empty variable
+ * counts as unset.
  *
  * @param isFlag Returns whether a member has a flag of this name.
- * @returns The flags in `given`. `unknown` has the names of the `ETCD_*` variables that match no flag. Kubernetes sets such variables if a Service is named etcd.
+ * @returns The flags in `given`. `unknown` has the names of the `ETCD_*` variables that match no flag.
+ *   Kubernetes sets such variables if a Service is named etcd.
  */
 export function flagsOfEnvironment(
   env: Environment,
@@ -193,7 +204,10 @@ const EXPECTED_VALUE_TEXTS: Readonly<Record<EtcdFlag["value"], string>> = {
 };
 
 /** Checks a value by etcd's rules, and returns it in the form that the options of a member take. */
-function normalizeValue({ value, name }: GivenFlag, { value: kind }: EtcdFlag): string | typeof INVALID_VALUE {
+function normalizeValue(
+  { value, name }: GivenFlag,
+  { value: kind }: EtcdFlag,
+): string | typeof INVALID_VALUE {
   switch (kind) {
     case "switch": {
       if (name === "initial-corrupt-check" && (value === "on" || value === "off"))
@@ -235,11 +249,14 @@ function toMemberArgs(
 ): string[] {
   const optionName = definition?.effect.kind === "works" ? (definition.effect.as ?? name) : name;
   if (name === "debug") return value === "true" ? ["--log-level=debug"] : [];
-  // An empty text counts as an unset flag. The exception is `initial-cluster-token`, where an empty token differs from the default token.
+  // An empty text counts as an unset flag. The exception is `initial-cluster-token`, where an empty token
+  // differs from the default token.
   if (definition?.value === "text" && value === "" && name !== "initial-cluster-token") return [];
   if (switches.has(optionName)) {
     const isOn = value === "on" || value === "off" ? value === "on" : goBoolean(value ?? "true");
-    return isOn === undefined ? [`--${optionName}=${value}`] : [isOn ? `--${optionName}` : `--no-${optionName}`];
+    return isOn === undefined
+      ? [`--${optionName}=${value}`]
+      : [isOn ? `--${optionName}` : `--no-${optionName}`];
   }
   if (value === undefined) return [`--${optionName}`];
   if (Number(value) >= 0 && Number(value) < (USE_DEFAULT_BELOW[optionName] ?? 0)) return [];

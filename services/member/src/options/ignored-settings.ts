@@ -1,9 +1,13 @@
 /**
  * Keeps a member from starting with a security setting that would be silently ignored.
  *
- * Like etcd, a member ignores flags and variables when it has a configuration file. It also ignores settings with unknown names. If an ignored setting is about security, the member would allow more access than its operator expects.
+ * Like etcd, a member ignores flags and variables when it has a configuration file. It also ignores settings
+ * with unknown names. If an ignored setting is about security, the member would allow more access than its
+ * operator expects.
  *
- * So the member starts only if the settings in force already provide what the ignored setting asks for. They often do, because many files repeat a restriction under a wrong name, such as `ca-file` beside `trusted-ca-file`.
+ * So the member starts only if the settings in force already provide what the ignored setting asks for. They
+ * often do, because many files repeat a restriction under a wrong name, such as `ca-file` beside
+ * `trusted-ca-file`.
  */
 import { resolve } from "node:path";
 import { flagName, isEncryptedUrl, type ConfigurationProblem, type OptionDefinition } from "@quorate/options";
@@ -30,7 +34,10 @@ const CURRENT_NAME_BY_OLD_NAME: Readonly<Record<string, string | undefined>> = {
 };
 /** Matches the security flags that Quorate has and etcd doesn't. */
 const QUORATE_SECURITY_FLAG = /^(?:nats-clients|audit-log(?:-subject)?|broker-(?:credentials|.*-file))$/;
-/** Security flags that are safe to ignore. Ignoring one only makes a member stricter, or changes the certificates that it generates for itself. */
+/**
+ * Security flags that are safe to ignore. Ignoring one only makes a member stricter, or changes the
+ * certificates that it generates for itself.
+ */
 const SAFE_TO_IGNORE = ["peer-skip-client-san-verification", "self-signed-cert-validity"];
 /**
  * Maps each boolean security flag to the flag that makes it redundant. For example, `--trusted-ca-file`
@@ -64,7 +71,10 @@ export function unmetSettings(
   return ignored
     .filter(
       (setting) =>
-        !isSatisfiedAnyway({ ...setting, name: CURRENT_NAME_BY_OLD_NAME[setting.name] ?? setting.name }, effectiveValueOf),
+        !isSatisfiedAnyway(
+          { ...setting, name: CURRENT_NAME_BY_OLD_NAME[setting.name] ?? setting.name },
+          effectiveValueOf,
+        ),
     )
     .map(({ source, why }) => ({ source, given: undefined, allowed: `would have no effect: ${why}` }));
 }
@@ -76,7 +86,8 @@ function isSatisfiedAnyway(setting: IgnoredSetting, effectiveValueOf: (name: str
   if (/^listen-.*-urls?$/.test(name)) return !areEncrypted(value) || areEncrypted(effectiveValue);
   if (!isForSecurity(setting) || value === "" || value === "*" || goBoolean(value) === false) return true;
   const implyingFlag = IMPLIED_BY[name];
-  if (implyingFlag !== undefined) return goBoolean(effectiveValue) === true || effectiveValueOf(implyingFlag) !== "";
+  if (implyingFlag !== undefined)
+    return goBoolean(effectiveValue) === true || effectiveValueOf(implyingFlag) !== "";
   if (name.endsWith("-file")) return effectiveValue !== "" && resolve(effectiveValue) === resolve(value);
   return value.split(",").sort().join() === effectiveValue.split(",").sort().join();
 }

@@ -76,7 +76,8 @@ export const MEMBER_OPTIONS = {
     description: "Suffix of the services that --discovery-srv asks for: _etcd-server-NAME._tcp",
   },
   initialClusterState: {
-    // "join" means the same as "existing". It is accepted because the raft-node uses that name, and `member add` prints it.
+    // "join" means the same as "existing". It is accepted because the raft-node uses that name, and
+    // `member add` prints it.
     schema: oneOf("new", "existing", "join"),
     description:
       "What an empty data directory means: bootstrap a new cluster (new), or join a running cluster to which this member was added (existing)",

@@ -59,7 +59,8 @@ const parseOptionValues = defineOptions({
     pushAll(problems, checkNodeSettings(options));
     pushAll(problems, checkPeerTls(options));
     pushAll(problems, checkInitialMembers(options, hasMemberData(options)));
-    // The broker would refuse a peer URL with a user and password as a route, and would log that URL, including the password.
+    // The broker would refuse a peer URL with a user and password as a route, and would log that URL,
+    // including the password.
     if (natsUrl === undefined && initialPeerUrls(options)?.some((url) => /^https?:.*:.*@/.test(url)))
       problems.push("this member's peer URL can't have a user and a password");
     if (electionTimeout < heartbeatInterval * HEARTBEATS_PER_ELECTION_MIN)
@@ -85,7 +86,10 @@ const parseOptionValues = defineOptions({
 
 export type MemberOptions = ReturnType<typeof parseOptionValues> &
   NatsAccess & {
-    /** The cluster's name in NATS subjects and on the brokers. It is the name stored in the data directory. If none is stored, it is derived from `initialClusterToken`. */
+    /**
+     * The cluster's name in NATS subjects and on the brokers. It is the name stored in the data directory. If
+     * none is stored, it is derived from `initialClusterToken`.
+     */
     readonly cluster: string;
     /**
      * The cluster name that is derived from `--initial-cluster-token`. Only set if the operator gave that
@@ -121,9 +125,11 @@ const SWITCHES = new Set(
 );
 
 /**
- * The environment variables that still apply when a configuration file is used, unless the file sets the same option.
+ * The environment variables that still apply when a configuration file is used, unless the file sets the same
+ * option.
  *
- * During a rolling upgrade, pods of two Quorate versions share one file. So an option that only one version knows must come from each pod's own variables.
+ * During a rolling upgrade, pods of two Quorate versions share one file. So an option that only one version
+ * knows must come from each pod's own variables.
  */
 const VARIABLES_KEPT_WITH_FILE = [
   "QUORATE_AUTO_HEAL",
@@ -141,9 +147,11 @@ function isFlag(name: string): boolean {
 }
 
 /**
- * Reads the options of a member. If a configuration file is given, they come from that file. Otherwise they come from flags, `QUORATE_*` variables and `ETCD_*` variables, in this order of precedence.
+ * Reads the options of a member. If a configuration file is given, they come from that file. Otherwise they
+ * come from flags, `QUORATE_*` variables and `ETCD_*` variables, in this order of precedence.
  *
- * @param keepFlag Returns false for a flag to drop. A check can use it to continue without the flags that are refused.
+ * @param keepFlag Returns false for a flag to drop. A check can use it to continue without the flags that are
+ *   refused.
  * @throws {ConfigurationError} Options are invalid.
  * @throws {InformationRequest} `--help` or `--version` was given.
  */
@@ -163,7 +171,9 @@ export function parseMemberOptions(
         allowed: "is no flag. Give a switch its value with =, as in --switch=false",
       },
     ]);
-  // The separate services call the cluster's name `--cluster`, so that flag is accepted as an alias of `--initial-cluster-token`. The variable QUORATE_CLUSTER is not accepted, because it may be meant for the client commands.
+  // The separate services call the cluster's name `--cluster`, so that flag is accepted as an alias of
+  // `--initial-cluster-token`. The variable QUORATE_CLUSTER is not accepted, because it may be meant for the
+  // client commands.
   const commandLineFlags = commandLine.given
     .filter(({ name }) => name !== "config-file")
     .map((flag) => (flag.name === "cluster" ? { ...flag, name: "initial-cluster-token" } : flag));
@@ -172,7 +182,10 @@ export function parseMemberOptions(
     commandLine.given.findLast(({ name }) => name === "config-file")?.value ||
     env["ETCD_CONFIG_FILE"] ||
     env["QUORATE_CONFIG_FILE"];
-  const unknownQuorateVariables = unknownVariables(env, [...parseOptionValues.variables, "QUORATE_CONFIG_FILE"]);
+  const unknownQuorateVariables = unknownVariables(env, [
+    ...parseOptionValues.variables,
+    "QUORATE_CONFIG_FILE",
+  ]);
   const warnings = variableWarnings(
     configFile ? unknownQuorateVariables : [...allEtcdVariables.unknown, ...unknownQuorateVariables],
   );
@@ -286,7 +299,10 @@ function discoveredInitialMembers(options: ReturnType<typeof parseOptionValues>)
   return discoverInitialCluster({ domain, service, name, advertisedPeerUrls });
 }
 
-/** Returns a warning for each peer certificate flag that has no effect. The flags for client-facing certificates are checked by the gateway. */
+/**
+ * Returns a warning for each peer certificate flag that has no effect. The flags for client-facing
+ * certificates are checked by the gateway.
+ */
 function peerCertificateWarnings(options: ReturnType<typeof parseOptionValues>): string[] {
   const warnings: string[] = [];
   if (options.peerAutoTls && options.peerCertFile !== undefined)

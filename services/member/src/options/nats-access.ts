@@ -20,7 +20,10 @@ export interface NatsAccess {
   readonly listenNatsUrl: string;
   /** The address of this process's NATS proxy, which accepts applications for the broker. */
   readonly natsProxyUrl: string | undefined;
-  /** Who may connect to the broker. "off" means that the broker has no address for applications, and that it accepts only logins with a secret. */
+  /**
+   * Who may connect to the broker. "off" means that the broker has no address for applications, and that it
+   * accepts only logins with a secret.
+   */
   readonly natsAdmits: "anybody" | "with-certificate" | "with-secret" | "off";
 }
 
@@ -39,7 +42,10 @@ export function admitsLocalUsers(settings: NatsAccessSettings): boolean {
   return !needsClientCertificates(settings) && urls.some((url) => socketPathOf(url) === undefined);
 }
 
-/** Decides who may use the broker. The broker is as restricted as the etcd client port, unless the operator has configured an unencrypted address for the broker. */
+/**
+ * Decides who may use the broker. The broker is as restricted as the etcd client port, unless the operator
+ * has configured an unencrypted address for the broker.
+ */
 export function natsAccessOf(settings: NatsAccessSettings): NatsAccess {
   const { listenNatsUrl: configuredUrl, natsClients } = settings;
   const needsCertificates = needsClientCertificates(settings);
@@ -59,7 +65,10 @@ export function natsAccessOf(settings: NatsAccessSettings): NatsAccess {
     : { listenNatsUrl: url, natsProxyUrl: url, natsAdmits: "anybody" };
 }
 
-/** Returns a list with the address at which applications connect to the broker. The list is empty if `--listen-nats-url` is `off`. */
+/**
+ * Returns a list with the address at which applications connect to the broker. The list is empty if
+ * `--listen-nats-url` is `off`.
+ */
 export function applicationUrls(access: NatsAccess): readonly string[] {
   return access.natsAdmits === "off" ? [] : [access.natsProxyUrl ?? access.listenNatsUrl];
 }

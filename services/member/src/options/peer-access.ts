@@ -1,9 +1,13 @@
 /**
  * The options that decide who may connect at a member's peer URLs.
  *
- * Anyone who can connect at a peer URL can read and change all keys. A member always has a peer URL, by default `http://localhost:2380`, which every user of the machine can reach. So a member that is alone in its cluster refuses all peer connections, until another member is added.
+ * Anyone who can connect at a peer URL can read and change all keys. A member always has a peer URL, by
+ * default `http://localhost:2380`, which every user of the machine can reach. So a member that is alone in
+ * its cluster refuses all peer connections, until another member is added.
  *
- * This applies only in some configurations: see `locksPeerUrlsWhileAlone`. The reason is that a member that has lost its data may wrongly think that it is alone. Only incoming connections from the other members can correct that.
+ * This applies only in some configurations: see `locksPeerUrlsWhileAlone`. The reason is that a member that
+ * has lost its data may wrongly think that it is alone. Only incoming connections from the other members can
+ * correct that.
  */
 import { peerUrlsWithoutCertificates, type PeerOptions } from "@quorate/broker";
 import { isLocalUrl, socketPathOf } from "@quorate/options";

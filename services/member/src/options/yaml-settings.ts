@@ -69,7 +69,8 @@ function parseSettingsMap(map: YAMLMap, document: Document, depth: number): Sett
     const setting = parseSetting(value, document, depth + 1);
     // If a group appears twice with different capitalization, YAML sees two keys. So the second group is
     // merged into the first instead of replacing it.
-    const isOtherSpellingOfGroup = isSettings(earlierSetting) && originalSpelling !== (originalSpellingByName.get(name) ?? name);
+    const isOtherSpellingOfGroup =
+      isSettings(earlierSetting) && originalSpelling !== (originalSpellingByName.get(name) ?? name);
     settings.set(
       name,
       isOtherSpellingOfGroup && isSettings(setting) ? new Map([...earlierSetting, ...setting]) : setting,

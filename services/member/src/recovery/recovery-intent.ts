@@ -1,5 +1,10 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
-/** Carries out a recovery that can't use the member's files as they are. That is so if it recovers from a backup, from data that were moved aside (quarantined), or from a log that has lost its last entries. The new data are restored into a staging directory beside the current data. Then the new data take the place of the current data. */
+/**
+ * Carries out a recovery that can't use the member's files as they are. That is so if it recovers from a
+ * backup, from data that were moved aside (quarantined), or from a log that has lost its last entries. The
+ * new data are restored into a staging directory beside the current data. Then the new data take the place of
+ * the current data.
+ */
 import { copyFileSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { hexId, messageOf, parseHexId, pause } from "@quorate/base";
@@ -44,7 +49,10 @@ const RECOVERY_INTENT_SCHEMA = z.object({
   clusterId: HEX_ID,
   /** The ids of the replaced clusters, whose members must join the new cluster. */
   formerIds: z.array(HEX_ID).readonly(),
-  /** The replaced clusters whose nonce is known. The nonce (`mark`) is a number that tells apart two clusters with the same id. */
+  /**
+   * The replaced clusters whose nonce is known. The nonce (`mark`) is a number that tells apart two clusters
+   * with the same id.
+   */
   marked: z.array(z.object({ clusterId: HEX_ID, mark: z.int() })).optional(),
   /** The peer URLs of the replaced cluster's other members. */
   formerPeers: STRING_LIST.optional(),
@@ -104,7 +112,9 @@ export function removeRestoreIntent(directory: string): void {
  */
 interface RecoverySource extends Partial<Pick<Lineage, "mark" | "ancestors">> {
   readonly clusterId: bigint;
-  /** The last log entry and the revision of these data. The new cluster branches off from the old one there. */
+  /**
+   * The last log entry and the revision of these data. The new cluster branches off from the old one there.
+   */
   readonly fork: Fork;
   /**
    * The lineage (identity and ancestry) of the data's cluster. Only set for data that were moved aside
@@ -125,7 +135,8 @@ export async function stageRecovery(
   const clusterId = parseHexId(recoveryIntent.clusterId);
   const stagingDirectory = join(directory, STAGING_DIRECTORY);
   const memberRecord = dataDirectoryHandle(directory).read();
-  // A raft-node that has replaced itself may have got a new member id from the leader. That id overrides `--member-id`, so the new member record must keep it.
+  // A raft-node that has replaced itself may have got a new member id from the leader. That id overrides
+  // `--member-id`, so the new member record must keep it.
   const admittedId = admittedIdOf(memberRecord.membership) === memberId ? memberId : undefined;
   rmSync(stagingDirectory, { recursive: true, force: true });
   try {
@@ -160,7 +171,8 @@ function recoveredLineage(
 ): Lineage {
   const { clusterId, mark, ancestors = [], fork } = source;
   const ownLineage = record.identity && lineageOf(record, record.identity.clusterId);
-  // A backup that was stored without a lineage has no nonce (`mark`), which tells apart clusters with the same id. So the cluster id alone decides whether such a backup is from this member's cluster.
+  // A backup that was stored without a lineage has no nonce (`mark`), which tells apart clusters with the
+  // same id. So the cluster id alone decides whether such a backup is from this member's cluster.
   const isOwnCluster = clusterId === ownLineage?.clusterId && mark === undefined;
   const lineage =
     source.lineage ?? (isOwnCluster ? ownLineage : { clusterId, mark: mark ?? ANY_MARK, ancestors });
@@ -283,7 +295,10 @@ export async function stageRecoveryFrom(
   );
 }
 
-/** Moves the staged data into the data directory, file by file. This is for a raft-node that runs as a separate service. Its data directory may be the root of a volume, which no rename can replace. */
+/**
+ * Moves the staged data into the data directory, file by file. This is for a raft-node that runs as a
+ * separate service. Its data directory may be the root of a volume, which no rename can replace.
+ */
 function swapInStagedFiles(directory: string): void {
   if (existsSync(join(directory, STAGING_DIRECTORY))) {
     quarantineData(directory);

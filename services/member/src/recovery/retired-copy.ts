@@ -18,7 +18,10 @@ import * as z from "zod";
 export const RETIRED_COPY = "retired-copy";
 
 const LOG_POSITION = z.object({ term: z.int(), index: z.int() });
-/** The schema of a member's response about its retired data (data that are barred from voting). `retirement` uses the field names of version 0.4.0, so that members and commands of that version can read it. */
+/**
+ * The schema of a member's response about its retired data (data that are barred from voting). `retirement`
+ * uses the field names of version 0.4.0, so that members and commands of that version can read it.
+ */
 const RETIRED_COPY_RESPONSE = z.object({
   lineage: LINEAGE_SCHEMA.optional(),
   retirement: FORMAT_1_RETIREMENT_SCHEMA,

@@ -14,7 +14,11 @@ export function publishedCheck(status: () => Pick<NodeStatus, "memberId" | "memb
   });
 }
 
-/** Returns a readiness check that fails while the member is a learner, unless it is a standby. The gateway's similar check is not enough: the gateway gets the member list a moment later, and assumes until then that the member is a voter. */
+/**
+ * Returns a readiness check that fails while the member is a learner, unless it is a standby. The gateway's
+ * similar check is not enough: the gateway gets the member list a moment later, and assumes until then that
+ * the member is a voter.
+ */
 export function voteCheck(status: () => Pick<NodeStatus, "memberId" | "members">): HealthCheck {
   return synchronousCheck("has_vote", () => {
     const { memberId, members } = status();

@@ -25,7 +25,11 @@ export class ServiceManagerNotifier {
     env: NodeJS.ProcessEnv,
     { logger }: { readonly logger: Pick<Logger, "warn"> },
   ): Promise<ServiceManagerNotifier> {
-    const { NOTIFY_SOCKET: path, WATCHDOG_USEC: watchdogMicroseconds = "0", WATCHDOG_PID: watchedPid = String(process.pid) } = env;
+    const {
+      NOTIFY_SOCKET: path,
+      WATCHDOG_USEC: watchdogMicroseconds = "0",
+      WATCHDOG_PID: watchedPid = String(process.pid),
+    } = env;
     for (const name of ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"]) delete env[name];
     const watchdogMs = Number(watchedPid) === process.pid ? Number(watchdogMicroseconds) / 1000 : 0;
     return new ServiceManagerNotifier(await notifySocket(path, { logger }), watchdogMs);

@@ -7,7 +7,11 @@ import type { Acceptor, BallotRequest, TakeoverReport } from "./ballot";
 // They are used for messages and for each member's takeover file. `jsonWithIds` writes this JSON.
 
 const BALLOT_SCHEMA = z.object({ round: z.int().nonnegative(), proposer: ID });
-const SOURCE_CHOICE_SCHEMA = z.object({ source: ID, directories: TEXTS_BY_ID, cluster: z.string().optional() });
+const SOURCE_CHOICE_SCHEMA = z.object({
+  source: ID,
+  directories: TEXTS_BY_ID,
+  cluster: z.string().optional(),
+});
 
 /** The JSON schema of a member's Paxos acceptor state. */
 export const ACCEPTOR = z
@@ -55,7 +59,11 @@ export function reportFields({
   return { member: memberId, directoryId, ...last, voters, acceptor, restoredRevision };
 }
 
-/** Encodes a Paxos request of the ballot that chooses whose etcd log to continue. The initial members of a new cluster send bootstrap requests, which also have the fields `asker` and `hasBegun`. So a member that isn't taking over from etcd can still read these two fields. */
+/**
+ * Encodes a Paxos request of the ballot that chooses whose etcd log to continue. The initial members of a new
+ * cluster send bootstrap requests, which also have the fields `asker` and `hasBegun`. So a member that isn't
+ * taking over from etcd can still read these two fields.
+ */
 export function encodeBallotRequest(
   requester: bigint,
   clusterId: bigint,

@@ -105,7 +105,8 @@ export function handleBallotRequest(
   const { ballot } = request;
   const ballotOrder = compareBallots(ballot, acceptor.promised);
   if (request.kind === "prepare") {
-    // A ballot that equals the promised one is accepted again, so that a repeated request gets the same response.
+    // A ballot that equals the promised one is accepted again, so that a repeated request gets the same
+    // response.
     if (ballotOrder < 0) return { acceptor, agrees: false };
     return { acceptor: ballotOrder === 0 ? acceptor : { ...acceptor, promised: ballot }, agrees: true };
   }
@@ -115,9 +116,12 @@ export function handleBallotRequest(
 }
 
 /**
- * Returns the voters whose responses are still needed for a majority, or an empty list if a majority has responded. A majority is needed in each voter set of the newest log, because the last membership change may be uncommitted.
+ * Returns the voters whose responses are still needed for a majority, or an empty list if a majority has
+ * responded. A majority is needed in each voter set of the newest log, because the last membership change may
+ * be uncommitted.
  *
- * @param newestReport The report of the member with the newest log. For Paxos's accept phase, the caller passes the one from the prepare phase, so that both phases use the same voter sets.
+ * @param newestReport The report of the member with the newest log. For Paxos's accept phase, the caller
+ *   passes the one from the prepare phase, so that both phases use the same voter sets.
  */
 export function missingVoters(
   reports: readonly TakeoverReport[],

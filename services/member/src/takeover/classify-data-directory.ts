@@ -46,7 +46,8 @@ export interface MemberDirectoryOptions extends DirectoryFlags {
 const FILE_COPY_MS_MAX = 50;
 
 /**
- * Finds out what a data directory contains (Quorate's data, etcd's data or both), and so how the member must start. It reads only the facts that `detectMemberDirChange` asks for, and changes nothing.
+ * Finds out what a data directory contains (Quorate's data, etcd's data or both), and so how the member must
+ * start. It reads only the facts that `detectMemberDirChange` asks for, and changes nothing.
  *
  * @throws {StoredMemberError} A file of Quorate is corrupt.
  */
@@ -59,7 +60,8 @@ export function classifyDataDirectory(options: MemberDirectoryOptions): Director
     isNested: () => existsSync(join(memberDir, "member")),
     storedIdentity: () => readMemberIdentity(directory),
     anchorIds: () => readAnchor(memberDir),
-    // Moving the directory `member` into the data directory changes both timestamps below. But `chown` also changes the ctime of `member`, so the earlier of the two is the better estimate.
+    // Moving the directory `member` into the data directory changes both timestamps below. But `chown` also
+    // changes the ctime of `member`, so the earlier of the two is the better estimate.
     memberDirAddedAt: () => Math.min(statSync(directory).mtimeMs, statSync(memberDir).ctimeMs),
     lastRanAt: () => (hasOriginalTimestamps(directory) ? lastRunTime(directory) : undefined),
     marksRestores: () => readMemberRecordIn(directory).etcdRestore.isMarked === true,

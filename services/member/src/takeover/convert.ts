@@ -45,7 +45,10 @@ export interface ConversionOptions extends LoggedCommandsOptions {
   readonly dataDir: string;
   /** The raft-node's directory, inside `dataDir`. */
   readonly nodeDir: string;
-  /** If true, data that come from a restored etcd snapshot keep their revision. Otherwise the revision is bumped. The setting counts only on the member whose log the new cluster continues. */
+  /**
+   * If true, data that come from a restored etcd snapshot keep their revision. Otherwise the revision is
+   * bumped. The setting counts only on the member whose log the new cluster continues.
+   */
   readonly keepRevisions?: boolean | undefined;
 }
 
@@ -151,7 +154,10 @@ export class Conversion implements AsyncDisposable {
     this.#removePreparedData();
   }
 
-  /** Stops the conversion. Data that `quorate takeover prepare` converted in advance are kept for the next start. A conversion that has finished has already used them up. */
+  /**
+   * Stops the conversion. Data that `quorate takeover prepare` converted in advance are kept for the next
+   * start. A conversion that has finished has already used them up.
+   */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#isDisposed) return;
     this.#isDisposed = true;
@@ -159,7 +165,8 @@ export class Conversion implements AsyncDisposable {
     await this.#closeCopy().catch(() => undefined);
     this.#preparedDataLock?.[Symbol.dispose]();
     if (this.#isConversionFinished) return;
-    // The unfinished state is deleted, because etcd needs the disk space if the operator goes back to etcd. An empty `state` directory is left, which keeps a raft-node from bootstrapping a new cluster here.
+    // The unfinished state is deleted, because etcd needs the disk space if the operator goes back to etcd.
+    // An empty `state` directory is left, which keeps a raft-node from bootstrapping a new cluster here.
     this.#removeNodeFiles();
     mkdirSync(join(this.options.nodeDir, "state"));
   }
@@ -176,7 +183,9 @@ export class Conversion implements AsyncDisposable {
     if (!(await this.#lockPreparedData())) return this.#copyFromScratch("another process holds them");
     const preparedDataVerdict = checkPreparedData(this.#etcdDirectory, directory);
     if (preparedDataVerdict.kind !== "usable")
-      return this.#copyFromScratch(preparedDataVerdict.kind === "unusable" ? preparedDataVerdict.why : INCOMPLETE_REASON);
+      return this.#copyFromScratch(
+        preparedDataVerdict.kind === "unusable" ? preparedDataVerdict.why : INCOMPLETE_REASON,
+      );
     const { bookmark: walResumePoint, progress } = preparedDataVerdict.record;
     logger.info("going on from the prepared data", { revision: progress.revision });
     try {
@@ -200,7 +209,9 @@ export class Conversion implements AsyncDisposable {
     if (!existsSync(stateDirectory) || listDataDirectory(stateDirectory).length === 0) return false;
     try {
       const { copy } = await this.#openCopy(nodeDir, undefined);
-      // The copy records its progress while it has only the data of etcd's database. Applying log entries removes that record. So a copy without the record may contain entries that etcd never committed, and can't be reused.
+      // The copy records its progress while it has only the data of etcd's database. Applying log entries
+      // removes that record. So a copy without the record may contain entries that etcd never committed, and
+      // can't be reused.
       if (copy.loader.progress !== undefined) {
         logger.info("going on from the data that an earlier start has converted", {
           revision: copy.progress.revision,

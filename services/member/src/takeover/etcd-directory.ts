@@ -160,7 +160,9 @@ export class EtcdDirectory {
   logAfter(index: number, filesMax: number): EtcdLog | undefined {
     if (this.log.covers(index, this.last.index)) return this.log;
     const names = listWalFileNames(this.paths);
-    const firstNeededFileIndex = names.findLastIndex((name) => Number.parseInt(name.slice(17), 16) <= index + 1);
+    const firstNeededFileIndex = names.findLastIndex(
+      (name) => Number.parseInt(name.slice(17), 16) <= index + 1,
+    );
     if (firstNeededFileIndex < 0 || names.length - firstNeededFileIndex > filesMax) return undefined;
     const log = openLog(this.paths, names.slice(firstNeededFileIndex));
     return log.covers(index, this.last.index) ? log : undefined;
@@ -171,7 +173,10 @@ export class EtcdDirectory {
   }
 }
 
-/** Returns the last WAL file that has entries, as a log. The earlier files are not read, because this function runs at every start and must be fast. */
+/**
+ * Returns the last WAL file that has entries, as a log. The earlier files are not read, because this function
+ * runs at every start and must be fast.
+ */
 export function lastLogFile(paths: Pick<EtcdPaths, "log">): EtcdLog | undefined {
   for (const name of listWalFileNames(paths).reverse()) {
     try {

@@ -10,7 +10,9 @@ import type { EtcdHash } from "./verify-copy";
 const HASH_TIMEOUT_MS = 120_000;
 
 /**
- * Asks the etcd that runs in a data directory for its HashKV. The request goes to etcd's peer URL and not to its client URL, because etcd's flags give the peer certificates, but no credentials of a client. Note that etcd 3.4 and 3.5 commit nothing while they compute the hash.
+ * Asks the etcd that runs in a data directory for its HashKV. The request goes to etcd's peer URL and not to
+ * its client URL, because etcd's flags give the peer certificates, but no credentials of a client. Note that
+ * etcd 3.4 and 3.5 commit nothing while they compute the hash.
  *
  * @throws {Error} etcd did not respond with a hash.
  */

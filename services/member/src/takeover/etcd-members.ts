@@ -102,7 +102,9 @@ export class EtcdMembers {
       .readAllRows(EtcdBucket.META)
       .find(({ key }) => decodeUtf8(key) === RAFT_CONFIGURATION_KEY);
     if (raftConfigurationRow !== undefined)
-      this.#setLearners(LEARNER_IDS_PATTERN.exec(decodeUtf8(raftConfigurationRow.value))?.[1]!.split(",").map(BigInt) ?? []);
+      this.#setLearners(
+        LEARNER_IDS_PATTERN.exec(decodeUtf8(raftConfigurationRow.value))?.[1]!.split(",").map(BigInt) ?? [],
+      );
   }
 
   /**

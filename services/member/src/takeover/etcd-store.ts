@@ -42,7 +42,8 @@ export class EtcdStore {
         .readAllRows(EtcdBucket.META)
         .map(({ key, value }) => [Buffer.from(key).toString(), copyBytes(value)]),
     );
-    const readMetaValue = (name: Uint8Array): Uint8Array | undefined => metaValuesByName.get(Buffer.from(name).toString());
+    const readMetaValue = (name: Uint8Array): Uint8Array | undefined =>
+      metaValuesByName.get(Buffer.from(name).toString());
     this.consistentIndex = decodeUint64(readMetaValue(EtcdMeta.CONSISTENT_INDEX)) ?? 0;
     this.term = decodeUint64(readMetaValue(EtcdMeta.TERM));
     // A compaction that is only scheduled counts too, because etcd would finish it at its next start.

@@ -7,9 +7,12 @@ import * as z from "zod";
 import type { EntryWithRequest } from "./logged-commands";
 
 /**
- * The *handover* in a takeover from etcd. The member whose log was chosen (the source) sends the other members its last log entries and a summary of its state. They can then use the data that they converted themselves, and need no snapshot.
+ * The *handover* in a takeover from etcd. The member whose log was chosen (the source) sends the other
+ * members its last log entries and a summary of its state. They can then use the data that they converted
+ * themselves, and need no snapshot.
  *
- * A handover contains stored values and the key that signs tokens. So only members may request one, and the responses go only to members' inboxes.
+ * A handover contains stored values and the key that signs tokens. So only members may request one, and the
+ * responses go only to members' inboxes.
  */
 
 /**
@@ -22,9 +25,15 @@ export interface SourceState {
    * `LoadedState.hash`.
    */
   readonly hash: number;
-  /** Database rows that must be equal on all members. The source sends them, because the other members can't derive them from their own etcd data. */
+  /**
+   * Database rows that must be equal on all members. The source sends them, because the other members can't
+   * derive them from their own etcd data.
+   */
   readonly rows: readonly SharedRow[];
-  /** By member id, the id of the data directory that each member had when it voted on whose etcd log to continue. */
+  /**
+   * By member id, the id of the data directory that each member had when it voted on whose etcd log to
+   * continue.
+   */
   readonly directories: ReadonlyMap<bigint, string>;
 }
 
@@ -51,12 +60,19 @@ export interface HandoverDependencies {
   readonly subjects: Subjects;
 }
 
-/** The schema of a request to the member whose etcd log was chosen. The field `handover` holds the cluster id. A request with `after` fetches the log entries after that index, and the state summary. A request without `after` only asks whether the member is ready to send them. */
+/**
+ * The schema of a request to the member whose etcd log was chosen. The field `handover` holds the cluster id.
+ * A request with `after` fetches the log entries after that index, and the state summary. A request without
+ * `after` only asks whether the member is ready to send them.
+ */
 const HANDOVER_REQUEST = z.object({ handover: z.string(), after: z.number().optional() });
 type HandoverRequest = z.infer<typeof HANDOVER_REQUEST>;
 
 interface ResponseHeader {
-  /** The outcome. "not-yet" and "ready" say whether the member can send a handover. "given": this response contains the handover. "too-far": the requester is too far behind, and needs a snapshot. */
+  /**
+   * The outcome. "not-yet" and "ready" say whether the member can send a handover. "given": this response
+   * contains the handover. "too-far": the requester is too far behind, and needs a snapshot.
+   */
   readonly handover: "not-yet" | "ready" | "too-far" | "given";
   /** The hash of the source member's state. */
   readonly hash?: number;
@@ -93,7 +109,10 @@ export class HandoverService implements AsyncDisposable {
     );
   }
 
-  /** Starts offering this member's last log entries and state summary to the other members. Call it after this member's etcd log was chosen, and once its state and its Raft log are on disk. */
+  /**
+   * Starts offering this member's last log entries and state summary to the other members. Call it after this
+   * member's etcd log was chosen, and once its state and its Raft log are on disk.
+   */
   serve(state: ServedSourceState): void {
     this.#servedState = state;
   }

@@ -11,7 +11,10 @@ type Revision = AppliedPosition["revision"];
  * changes.
  */
 export interface CopyProgress {
-  /** A counter that increases with each update of the progress. If the copy has a lower count than an earlier run has recorded, the copy has lost its last writes. */
+  /**
+   * A counter that increases with each update of the progress. If the copy has a lower count than an earlier
+   * run has recorded, the copy has lost its last writes.
+   */
   readonly step: number;
   /** All changes up to this revision are copied, or etcd had already compacted them. */
   readonly revision: number;
@@ -21,9 +24,15 @@ export interface CopyProgress {
   readonly index: number;
   /** The highest compact revision that etcd's database has had during the copying. */
   readonly compactRevision: number;
-  /** The revision up to which etcd had finished deleting compacted history, at the time of the last copy step. */
+  /**
+   * The revision up to which etcd had finished deleting compacted history, at the time of the last copy step.
+   */
   readonly finishedCompaction: number;
-  /** Marks a possible gap in the copy: etcd has compacted changes before they were copied, and these may include deletes. Copied keys whose last change is older than this revision must be checked again. 0 if there is no gap. */
+  /**
+   * Marks a possible gap in the copy: etcd has compacted changes before they were copied, and these may
+   * include deletes. Copied keys whose last change is older than this revision must be checked again. 0 if
+   * there is no gap.
+   */
   readonly gapBefore: number;
   /**
    * The log index at which the copy was last complete: it has the effects of all entries up to this index.
@@ -85,9 +94,13 @@ const COMPACTION_ROWS_PER_STEP = 2000;
 const CONSISTENT_INDEX_MARGIN = 10;
 
 /**
- * Copies the history of keys from etcd's database into a store, and keeps the copy up to date while etcd runs. The cost of catching up depends on what has changed since the last time, not on the size of the store.
+ * Copies the history of keys from etcd's database into a store, and keeps the copy up to date while etcd
+ * runs. The cost of catching up depends on what has changed since the last time, not on the size of the
+ * store.
  *
- * etcd only appends to its history, but a compaction may remove changes that aren't copied yet. A missed put does no harm: a compaction removes a put only if the key has a later change, and that change gets copied. A compacted delete leaves no trace, so the copy searches for missed deletes afterwards.
+ * etcd only appends to its history, but a compaction may remove changes that aren't copied yet. A missed put
+ * does no harm: a compaction removes a put only if the key has a later change, and that change gets copied. A
+ * compacted delete leaves no trace, so the copy searches for missed deletes afterwards.
  */
 export class HistoryCopy {
   /** Writes the copied changes, and the progress, into Quorate's store. */
@@ -117,7 +130,10 @@ export class HistoryCopy {
    * @throws {UnusableCopyError} etcd's history differs from the history that was copied so far.
    */
   async catchUp(readLog: () => Promise<EtcdLog>): Promise<number> {
-    const positionToReach = this.database.read(({ revision, consistentIndex }) => ({ revision, consistentIndex }));
+    const positionToReach = this.database.read(({ revision, consistentIndex }) => ({
+      revision,
+      consistentIndex,
+    }));
     let copiedBytes = 0;
     do {
       const { bytes, share: fraction } = this.#copyStep();
@@ -129,7 +145,10 @@ export class HistoryCopy {
     return copiedBytes;
   }
 
-  /** Compacts the copy as far as etcd has compacted its own history. Call it only after `catchUp`. A takeover needn't call it, because a running member compacts its store by itself. */
+  /**
+   * Compacts the copy as far as etcd has compacted its own history. Call it only after `catchUp`. A takeover
+   * needn't call it, because a running member compacts its store by itself.
+   */
   async compact(): Promise<void> {
     const compactUpToRevision = Math.min(this.#progress.compactRevision, this.#progress.revision) as Revision;
     while (this.loader.compactStep(compactUpToRevision, COMPACTION_ROWS_PER_STEP))
@@ -202,7 +221,11 @@ export class HistoryCopy {
     this.#lastReadStore = store;
   }
 
-  /** Removes keys from the copy whose deletion was missed. A delete is missed if etcd compacts it before it is copied. Only keys that the log entries may have deleted are checked. If the log doesn't reach back far enough, all keys are checked. */
+  /**
+   * Removes keys from the copy whose deletion was missed. A delete is missed if etcd compacts it before it is
+   * copied. Only keys that the log entries may have deleted are checked. If the log doesn't reach back far
+   * enough, all keys are checked.
+   */
   async #applyMissedDeletes(log: EtcdLog): Promise<void> {
     const { wholeAt: lastCompleteIndex, index, gapBefore: gapBeforeRevision } = this.#progress;
     const scanAfterIndex = [CONSISTENT_INDEX_MARGIN, 0]
@@ -212,7 +235,11 @@ export class HistoryCopy {
       scanAfterIndex === undefined
         ? this.loader.versionsIn(EMPTY_BYTES, undefined)
         : possiblyDeletedVersions(log.changes(log.entriesAfter(scanAfterIndex)), this.loader);
-    for (const { keys, bytes, compactRevision } of deletedKeys(versionsToCheck, gapBeforeRevision, this.database)) {
+    for (const { keys, bytes, compactRevision } of deletedKeys(
+      versionsToCheck,
+      gapBeforeRevision,
+      this.database,
+    )) {
       if (compactRevision > this.#progress.compactRevision) this.sync({ compactRevision });
       this.loader.removeKeys(keys);
       await this.afterStep({ phase: "finding deleted keys", bytes, fraction: 0 });

@@ -67,7 +67,9 @@ export function takeoverRefusals(directory: EtcdDirectory): string[] {
   const addRefusalReason = (why: string): void => void refusalReasons.push(why);
   const { members, memberId, unappliedEntries } = directory;
   if (members.removed.includes(memberId))
-    addRefusalReason("etcd's cluster has removed this member. Add it again, and start it with an empty directory.");
+    addRefusalReason(
+      "etcd's cluster has removed this member. Add it again, and start it with an empty directory.",
+    );
   if (isUnusedRestore(directory) && stalenessAt(directory.databasePath) === "same-keys")
     addRefusalReason(
       "it was restored from the file member/snap/db of a directory that Quorate had taken over, so it lacks every write since that takeover. " +
@@ -79,7 +81,9 @@ export function takeoverRefusals(directory: EtcdDirectory): string[] {
     if (content.kind !== "other") continue;
     const { request } = content;
     if (request.kind !== "unknown") continue;
-    addRefusalReason(`entry ${index} of its log has a request (${request.field}) of a later version of etcd.`);
+    addRefusalReason(
+      `entry ${index} of its log has a request (${request.field}) of a later version of etcd.`,
+    );
     break;
   }
   const v2Keys = members.clientKeys(Date.now());

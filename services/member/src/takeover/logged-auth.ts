@@ -81,7 +81,12 @@ export function authCommandOf(kind: ChangeKind, data: Uint8Array): AuthCommand |
   }
 }
 
-/** Returns the user on whose behalf a request from etcd's log is applied. The user matters because etcd logs some requests, and then refuses them for lack of permission when it applies them. Quorate must refuse the same requests. etcd makes that check only for the kinds of request listed below, so all other requests run as root. */
+/**
+ * Returns the user on whose behalf a request from etcd's log is applied. The user matters because etcd logs
+ * some requests, and then refuses them for lack of permission when it applies them. Quorate must refuse the
+ * same requests. etcd makes that check only for the kinds of request listed below, so all other requests run
+ * as root.
+ */
 export function callerOf(kind: Command["kind"], { user, authRevision }: LoggedCaller): Caller {
   const since = undefined;
   switch (kind) {

@@ -91,7 +91,11 @@ function toCommand(
   }
 }
 
-/** Changes a transaction so that it returns as little as possible, because nobody waits for its response. Otherwise Quorate's limit on response sizes could refuse a transaction that etcd has applied. The range operations are kept, because an invalid range must still make the transaction fail. */
+/**
+ * Changes a transaction so that it returns as little as possible, because nobody waits for its response.
+ * Otherwise Quorate's limit on response sizes could refuse a transaction that etcd has applied. The range
+ * operations are kept, because an invalid range must still make the transaction fail.
+ */
 function withoutTxnResults({ compare, success, failure }: TxnRequest): TxnRequest {
   return { compare, success: success.map(withoutOpResult), failure: failure.map(withoutOpResult) };
 }

@@ -13,7 +13,10 @@ import type { EntryWithRequest } from "./logged-commands";
 /**
  * Finds the deletes that were missed while copying etcd's history.
  *
- * A compaction in etcd leaves no trace of a deleted key. So a copied key counts as deleted if two things hold: etcd no longer has the copied version of the key, and the copy has no later change of the key. etcd's log is used only to narrow down which keys to check. It doesn't matter whether the logged requests succeeded.
+ * A compaction in etcd leaves no trace of a deleted key. So a copied key counts as deleted if two things
+ * hold: etcd no longer has the copied version of the key, and the copy has no later change of the key. etcd's
+ * log is used only to narrow down which keys to check. It doesn't matter whether the logged requests
+ * succeeded.
  */
 
 type CopiedKeys = Pick<StateLoader<unknown>, "versionsOf" | "versionsIn" | "leaseKeys">;
@@ -36,13 +39,15 @@ export function* possiblyDeletedVersions(
 ): Generator<KeyVersion> {
   const visitedRanges = new Set<string>();
   let candidateKeys: Uint8Array[] = [];
-  const lookUpVersions = (): KeyVersion[] => copy.versionsOf(candidateKeys).filter((version) => version !== undefined);
+  const lookUpVersions = (): KeyVersion[] =>
+    copy.versionsOf(candidateKeys).filter((version) => version !== undefined);
   for (const { data } of entries) {
     const request = decodeLoggedRequest(data);
     if (request.kind === "lease-revoke")
       for (const key of copy.leaseKeys(decodeLeaseRevokeRequest(request.data).id)) candidateKeys.push(key);
     for (const op of operationsOf(request)) {
-      // A key that was put with a lease must be checked too. If the copy has missed this put, it doesn't know that revoking the lease deletes the key.
+      // A key that was put with a lease must be checked too. If the copy has missed this put, it doesn't know
+      // that revoking the lease deletes the key.
       if (op.kind === "put" && op.request.lease !== 0n) candidateKeys.push(copyBytes(op.request.key));
       if (op.kind !== "delete-range") continue;
       const { key, rangeEnd } = op.request;
@@ -128,5 +133,9 @@ function findMissingVersions(versions: readonly KeyVersion[], database: EtcdData
     });
     for (const key of unseenKeys.values()) missingKeys.push(key);
   }
-  return { keys: missingKeys, bytes: bytesRead, compactRevision: database.read(({ compactRevision }) => compactRevision) };
+  return {
+    keys: missingKeys,
+    bytes: bytesRead,
+    compactRevision: database.read(({ compactRevision }) => compactRevision),
+  };
 }

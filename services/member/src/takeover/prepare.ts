@@ -53,7 +53,10 @@ export interface PrepareSettings {
   readonly bytesPerSecond: number | undefined;
   /** If true, the command keeps copying etcd's changes until etcd stops. */
   readonly follows: boolean;
-  /** If true, the copy is verified against etcd's HashKV, even if the database is large or the copy was verified before. */
+  /**
+   * If true, the copy is verified against etcd's HashKV, even if the database is large or the copy was
+   * verified before.
+   */
   readonly forcesHashCheck: boolean;
 }
 
@@ -82,13 +85,23 @@ const FREE_SPACE_CHECK_INTERVAL_MS = 200;
  * may have to wait this long until the process releases the copied data.
  */
 const POLL_INTERVAL_MS = 25;
-/** If the lock on etcd's database is free, it is checked again after this time before etcd counts as stopped. A running etcd releases that lock for a moment when it defragments. */
+/**
+ * If the lock on etcd's database is free, it is checked again after this time before etcd counts as stopped.
+ * A running etcd releases that lock for a moment when it defragments.
+ */
 const LOCK_RECHECK_MS = 100;
 /** The maximum number of catch-up rounds, each of which copies what etcd wrote during the round before. */
 const CATCH_UP_ROUNDS_MAX = 5;
-/** The copy's RocksDB store is closed and reopened after this many new bytes. Opening a store replays its unflushed writes. Reopening does that work now, so that it doesn't delay the member's start. */
+/**
+ * The copy's RocksDB store is closed and reopened after this many new bytes. Opening a store replays its
+ * unflushed writes. Reopening does that work now, so that it doesn't delay the member's start.
+ */
 const REOPEN_AFTER_BYTES = 16 * 1024 * 1024;
-/** The bookmark is the position from which a later start reads etcd's WAL. It is set this far before the last copied log entry. If this member's log is chosen for the new cluster, it can then send these entries to members whose etcd stopped a moment earlier. */
+/**
+ * The bookmark is the position from which a later start reads etcd's WAL. It is set this far before the last
+ * copied log entry. If this member's log is chosen for the new cluster, it can then send these entries to
+ * members whose etcd stopped a moment earlier.
+ */
 const BOOKMARK_MARGIN = { entries: 5000, bytes: 8 * 1024 * 1024 };
 /**
  * How many times reading a running etcd's WAL is attempted. A read can fail because etcd is just writing the
@@ -190,7 +203,9 @@ class Preparation {
   #openedCopy: OpenCopy | undefined;
   readonly #throttle: Throttle;
   #nextDiskCheckAt = 0;
-  /** True once the first copy is complete, and the command keeps copying etcd's new writes until etcd stops. */
+  /**
+   * True once the first copy is complete, and the command keeps copying etcd's new writes until etcd stops.
+   */
   #isFollowing = false;
 
   constructor(
@@ -437,7 +452,9 @@ class Preparation {
       if (inspectFileSystem(this.context.directory).freeBytes < FREE_BYTES_MIN) throw new DiskSpaceLow();
     }
     const consistentIndex = this.#copy.database.read((store) => store.consistentIndex);
-    // After the first copy, the command may keep following etcd's writes. It must keep up with them, so its CPU use isn't throttled then. That does no harm, because the work is only proportional to etcd's writes.
+    // After the first copy, the command may keep following etcd's writes. It must keep up with them, so its
+    // CPU use isn't throttled then. That does no harm, because the work is only proportional to etcd's
+    // writes.
     await this.#sleepUnlessStopped(
       this.#throttle.pauseAfter({ bytes, index: consistentIndex, isUrgent: this.#isFollowing }),
     );

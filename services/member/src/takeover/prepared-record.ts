@@ -85,7 +85,10 @@ export function writePrepared(directory: string, fields: Omit<PreparedRecord, "f
       return sizeAndMtime === undefined ? [] : [[name, sizeAndMtime] as const];
     });
   const record: PreparedRecord = { ...fields, files: Object.fromEntries(files) };
-  writeJsonFile(join(preparedPath, RECORD_FILE), PREPARED_FILE_FORMAT, { checksum: checksumOf(record), record });
+  writeJsonFile(join(preparedPath, RECORD_FILE), PREPARED_FILE_FORMAT, {
+    checksum: checksumOf(record),
+    record,
+  });
 }
 
 /** Reads `prepared.json`. If the file is missing or unusable, returns the reason as a string. */
@@ -153,7 +156,11 @@ function findChangedFile(directory: string, { files, isClosed }: PreparedRecord)
   return undefined;
 }
 
-/** Returns why the copy doesn't match etcd's history, or `undefined` if it matches. Comparing ids is not enough: a cluster that was restored from a snapshot has the same ids as before. Only its WAL or its database rows reveal the restore. */
+/**
+ * Returns why the copy doesn't match etcd's history, or `undefined` if it matches. Comparing ids is not
+ * enough: a cluster that was restored from a snapshot has the same ids as before. Only its WAL or its
+ * database rows reveal the restore.
+ */
 function findHistoryMismatch(
   { bookmark, progress }: PreparedRecord,
   etcd: EtcdDirectory,

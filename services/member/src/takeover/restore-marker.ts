@@ -1,7 +1,11 @@
 /**
- * The text that a member writes into a restored etcd database once the member has used that database. A restored database without this text is a fresh restore.
+ * The text that a member writes into a restored etcd database once the member has used that database. A
+ * restored database without this text is a fresh restore.
  *
- * Only the text can tell a fresh restore from a used one. Two restores of one snapshot have the same bytes. A marker file next to the database would survive when a new restore is copied over the database. File times are unreliable after a clock change or a file-level restore. The text is stored in the unused part of the first page, which etcd neither reads nor includes in a checksum.
+ * Only the text can tell a fresh restore from a used one. Two restores of one snapshot have the same bytes. A
+ * marker file next to the database would survive when a new restore is copied over the database. File times
+ * are unreliable after a clock change or a file-level restore. The text is stored in the unused part of the
+ * first page, which etcd neither reads nor includes in a checksum.
  *
  * The database of an etcd that served until the takeover doesn't get this text, because it is not a restore.
  */

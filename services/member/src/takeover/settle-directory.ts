@@ -42,7 +42,9 @@ interface Dependencies {
 }
 
 /**
- * Prepares a data directory for a start, after an operator may have replaced or removed its subdirectory `member/`, as one does for etcd. Data that no longer belong to `member/` are moved aside, and never deleted. Each step depends only on what is on disk, so the next start resumes after a crash.
+ * Prepares a data directory for a start, after an operator may have replaced or removed its subdirectory
+ * `member/`, as one does for etcd. Data that no longer belong to `member/` are moved aside, and never
+ * deleted. Each step depends only on what is on disk, so the next start resumes after a crash.
  *
  * @throws {StorageLockedError} A running member uses the directory.
  * @throws {StoredMemberError} The operator must decide which data count.
@@ -58,7 +60,8 @@ export async function settleDirectory(
   if (options.autoHeal === true && !hasTakenOver(directory)) quarantineCorruptIdentity(directory, { logger });
   const directoryVerdict = classifyDataDirectory(options);
   if (directoryVerdict.kind === "refused") {
-    // Remove the takeover markers, which tie Quorate's data to etcd's `member/`. The operator can then resolve this error by moving `member/` away, and Quorate's data stay in use.
+    // Remove the takeover markers, which tie Quorate's data to etcd's `member/`. The operator can then
+    // resolve this error by moving `member/` away, and Quorate's data stay in use.
     if (directoryVerdict.problem.kind === "diverged") removeTakeoverMarkers(takeoverDir);
     throw new StoredMemberError(describeDirectoryProblem(directory, directoryVerdict.problem));
   }
@@ -131,11 +134,13 @@ async function quarantineFormerData(
       await quarantineFormerData(options, reason, { logger });
     return;
   }
-  // If the identities match, `member.json` is not outdated. Only the anchor file (term, vote and log end) then belongs to another member, and a later step of the start reports that.
+  // If the identities match, `member.json` is not outdated. Only the anchor file (term, vote and log end)
+  // then belongs to another member, and a later step of the start reports that.
   const storedIdentity = readMemberIdentity(directory)!;
   if (newIdentity?.memberId === storedIdentity.memberId && newIdentity.clusterId === storedIdentity.clusterId)
     return;
-  // If `member/` holds etcd's data, the directory `broker` is quarantined too. It is not needed here any more, because a takeover keeps the broker's files in Quorate's subdirectory.
+  // If `member/` holds etcd's data, the directory `broker` is quarantined too. It is not needed here any
+  // more, because a takeover keeps the broker's files in Quorate's subdirectory.
   moveInto(quarantinePath, directory, memberDirContents === "etcd" ? ["broker", MEMBER_FILE] : [MEMBER_FILE]);
   logger.warn(`${reason}, and the former data with it. The former identity of this member is quarantined`, {
     aside: quarantinePath,
@@ -167,7 +172,11 @@ function quarantineIgnoredMemberDirectory(directory: string, { logger }: Depende
   );
 }
 
-/** Moves Quorate's quarantined data back into use, if the operator has put back the etcd directory `member/` from which they were converted. An operator who does that expects to get all data back, including the writes since the takeover. */
+/**
+ * Moves Quorate's quarantined data back into use, if the operator has put back the etcd directory `member/`
+ * from which they were converted. An operator who does that expects to get all data back, including the
+ * writes since the takeover.
+ */
 function restoreFromQuarantine(directory: string, { logger }: Dependencies): boolean {
   const markers = listTakeoverMarkers(join(directory, "member"));
   if (markers.length === 0) return false;

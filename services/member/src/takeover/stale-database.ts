@@ -12,7 +12,8 @@ import { hasTakenOver, isEtcdDirectory } from "@quorate/member-directory";
 import { etcdPaths } from "./etcd-directory";
 
 /**
- * Marks etcd's database file as outdated after Quorate has taken over the directory. The file gets no more writes, so it must not be mistaken for a current backup. See `stale-marker.ts`.
+ * Marks etcd's database file as outdated after Quorate has taken over the directory. The file gets no more
+ * writes, so it must not be mistaken for a current backup. See `stale-marker.ts`.
  *
  * @throws The file can't be read or written.
  */

@@ -5,7 +5,12 @@ import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import { readRecord } from "@quorate/member-directory";
 
-/** The name prefix of takeover markers. A marker is an empty directory. One is created in etcd's `member/`, and one with the same name in Quorate's directory, to show that the two directories belong together. Contents, inodes and file times can't show that: restoring a snapshot twice gives the same bytes, and copying a directory changes inodes and times. etcd ignores the marker. */
+/**
+ * The name prefix of takeover markers. A marker is an empty directory. One is created in etcd's `member/`,
+ * and one with the same name in Quorate's directory, to show that the two directories belong together.
+ * Contents, inodes and file times can't show that: restoring a snapshot twice gives the same bytes, and
+ * copying a directory changes inodes and times. etcd ignores the marker.
+ */
 
 const MARKER_PREFIX = "taken-over-";
 

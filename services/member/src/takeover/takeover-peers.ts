@@ -49,7 +49,12 @@ const PEER_RESPONSE_SCHEMA = z.object({
 
 const RESPONSE_TIMEOUT_MS = 500;
 
-/** Carries the messages between the members of a stopped etcd cluster while they switch to Quorate. It uses the NATS subjects on which the members of a new cluster find each other, for two reasons. An initial member with an empty disk asks on these subjects, and so learns that data exist. And members that already run as Quorate respond on them. */
+/**
+ * Carries the messages between the members of a stopped etcd cluster while they switch to Quorate. It uses
+ * the NATS subjects on which the members of a new cluster find each other, for two reasons. An initial member
+ * with an empty disk asks on these subjects, and so learns that data exist. And members that already run as
+ * Quorate respond on them.
+ */
 export class TakeoverPeers implements Disposable {
   readonly #subscription: Subscription;
 
@@ -59,7 +64,8 @@ export class TakeoverPeers implements Disposable {
     private readonly dependencies: { readonly transport: Transport; readonly subjects: Subjects },
   ) {
     const { self, clusterId, handleRequest } = options;
-    // Respond even if the message is not a Paxos request. An initial member with an empty disk must learn that this member has data.
+    // Respond even if the message is not a Paxos request. An initial member with an empty disk must learn
+    // that this member has data.
     const decodeRequest = (payload: Uint8Array) => ({ question: decodeBallotRequest(payload, clusterId) });
     this.#subscription = serveBootstrapSubject(
       dependencies,

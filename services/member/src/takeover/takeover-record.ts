@@ -35,7 +35,8 @@ export function readTakeover(dataDir: string): TakeoverRecord | undefined {
   try {
     return readJsonFile(path, TAKEOVER_FILE_FORMAT);
   } catch (error) {
-    // The file holds this member's Paxos state, so it can't be ignored. Without it, the members could choose a different member's data than they chose before, and lose writes.
+    // The file holds this member's Paxos state, so it can't be ignored. Without it, the members could choose
+    // a different member's data than they chose before, and lose writes.
     throw new StoredMemberError(
       `${path}, which says whose data of etcd the cluster continues, can't be read: ${(error as Error).message}. Restore the file from a copy.`,
     );

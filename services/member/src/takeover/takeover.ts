@@ -58,7 +58,10 @@ export interface TakeoverDependencies {
    * @throws {OtherClusterNameError} The other members use another cluster name.
    */
   readonly checkName?: () => void;
-  /** Opens a second broker connection, with the role of a raft-node. Only members can read the responses to its requests. The connection may stay open after the takeover. */
+  /**
+   * Opens a second broker connection, with the role of a raft-node. Only members can read the responses to
+   * its requests. The connection may stay open after the takeover.
+   */
   readonly connectAsNode: () => Promise<HandoverDependencies>;
   /**
    * Stores the member's identity on disk. If `hasData` is true, the member must never again start without its
@@ -86,12 +89,22 @@ const PEER_POLL_INTERVAL_MS = 40;
  * Members that start later get a snapshot instead.
  */
 const HANDOVER_OFFER_DURATION_MS = 3_600_000;
-/** The maximum number of etcd WAL files that a member reads in order to send a lagging member the missing log entries. There is a limit because the member handles no other requests while it reads. */
+/**
+ * The maximum number of etcd WAL files that a member reads in order to send a lagging member the missing log
+ * entries. There is a limit because the member handles no other requests while it reads.
+ */
 const HANDOVER_WAL_FILES_MAX = 3;
-/** How long a member keeps asking a running cluster for the end of the chosen etcd log (the handover). The member with this log may not be reachable at first, because its broker may connect seconds later than the other brokers. */
+/**
+ * How long a member keeps asking a running cluster for the end of the chosen etcd log (the handover). The
+ * member with this log may not be reachable at first, because its broker may connect seconds later than the
+ * other brokers.
+ */
 const HANDOVER_WAIT_MS = 15_000;
 const HANDOVER_POLL_MS = 200;
-/** The maximum number of failed requests for the end of the chosen etcd log (the handover). A request counts only if the members that were asked are reachable. */
+/**
+ * The maximum number of failed requests for the end of the chosen etcd log (the handover). A request counts
+ * only if the members that were asked are reachable.
+ */
 const HANDOVER_ATTEMPTS = 3;
 /**
  * How long a member waits for the same condition before it logs a warning. Short waits are normal, because
@@ -111,7 +124,10 @@ const WAIT_WARNING_REPEAT_MS = 30_000;
 export class Takeover {
   readonly #etcdDirectory: EtcdDirectory;
   readonly #directoryId: string;
-  /** The revision of etcd's data. Only set if they were restored from a snapshot, and no etcd has served them since. */
+  /**
+   * The revision of etcd's data. Only set if they were restored from a snapshot, and no etcd has served them
+   * since.
+   */
   readonly #restoredRevision: number | undefined;
   #takeoverRecord: TakeoverRecord;
   /**
@@ -174,7 +190,9 @@ export class Takeover {
         return void clock.setTimer(HANDOVER_OFFER_DURATION_MS, () => void resources.disposeAsync());
       }
       if (this.#sourceChoice === undefined) this.dependencies.checkName?.();
-      // The choice of the source records the data directory id of each member that voted. If this member's id still matches, the member has never run as Quorate. So it needn't wait until the source member is running.
+      // The choice of the source records the data directory id of each member that voted. If this member's id
+      // still matches, the member has never run as Quorate. So it needn't wait until the source member is
+      // running.
       const tookPartInChoice = choice?.directories.get(memberId) === this.#directoryId;
       if (tookPartInChoice && (await handoverService.isReady(choice.source)))
         return await this.#runAsFollower(choice.source, { conversion, handovers: handoverService });
@@ -228,9 +246,13 @@ export class Takeover {
     const reports = [this.#ownReport, ...extractReports(responses)];
     if (areFromDifferentSnapshots(reports)) return;
     const { memberId: ownMemberId } = this.#etcdDirectory;
-    // A member that was restored from a snapshot may choose itself if all other members have empty disks. It needs no majority, because a fresh restore has no later writes that another member could hold.
+    // A member that was restored from a snapshot may choose itself if all other members have empty disks. It
+    // needs no majority, because a fresh restore has no later writes that another member could hold.
     if (this.#restoredRevision !== undefined && responses.values().every(({ kind }) => kind === "empty"))
-      return this.#saveChoice({ source: ownMemberId, directories: new Map([[ownMemberId, this.#directoryId]]) });
+      return this.#saveChoice({
+        source: ownMemberId,
+        directories: new Map([[ownMemberId, this.#directoryId]]),
+      });
     const existingChoice = reports.find(({ acceptor }) => acceptor.chosen !== undefined)?.acceptor.chosen;
     if (existingChoice !== undefined) return this.#saveChoice(existingChoice);
     const choice = await proposeSource(ownMemberId, reports, async (request) => {
@@ -269,7 +291,9 @@ export class Takeover {
     if (recordedDirectoryId !== undefined && recordedDirectoryId !== this.#directoryId)
       throw this.#lostDataError();
     if (recordedDirectoryId !== undefined) return true;
-    // This member was down when the others chose whose data to continue. Only the running cluster knows whether this member has run since then. If the cluster has no leader, it may be waiting for this member's vote, so the running members' own reports are used instead.
+    // This member was down when the others chose whose data to continue. Only the running cluster knows
+    // whether this member has run since then. If the cluster has no leader, it may be waiting for this
+    // member's vote, so the running members' own reports are used instead.
     const runningIds = runningMembers.map(({ id }) => id);
     const memberList =
       (await cluster.confirmedMembers()) ??
@@ -418,7 +442,8 @@ export class Takeover {
     const { clock, logger } = this.dependencies;
     const waitDescription = this.#describeWait(responses);
     const now = clock.now();
-    if (waitDescription !== this.#waitWarning.text) this.#waitWarning = { text: waitDescription, logAt: now + WAIT_WARNING_DELAY_MS };
+    if (waitDescription !== this.#waitWarning.text)
+      this.#waitWarning = { text: waitDescription, logAt: now + WAIT_WARNING_DELAY_MS };
     if (now < this.#waitWarning.logAt) return;
     this.#waitWarning.logAt = now + WAIT_WARNING_REPEAT_MS;
     logger.warn(waitDescription);

@@ -51,7 +51,8 @@ export class Throttle {
     const { bytesPerSecond, processors } = this.options;
     const now = this.dependencies.now();
     const cpuTimeMs = this.dependencies.cpuTimeMs();
-    if (step.index !== (this.#lastConsistentIndex ?? step.index)) this.#etcdBusyUntil = now + ETCD_IDLE_AFTER_MS;
+    if (step.index !== (this.#lastConsistentIndex ?? step.index))
+      this.#etcdBusyUntil = now + ETCD_IDLE_AFTER_MS;
     const usedCpuMs = Math.min(cpuTimeMs - this.#lastCpuTimeMs, STEP_CPU_MS_MAX);
     const limitsCpu = bytesPerSecond === undefined && now < this.#etcdBusyUntil && !step.isUrgent;
     this.#pacer.charge(step.bytes, now, limitsCpu ? usedCpuMs / (CPU_FRACTION_MAX * processors) : 0);

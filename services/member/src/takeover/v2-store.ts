@@ -46,7 +46,10 @@ export class V2Store {
     this.#nextExpiry = 0;
   }
 
-  /** Advances the store's index by this number of changes. etcd also changes its v2 store when the membership changes, without a v2 request in the log. */
+  /**
+   * Advances the store's index by this number of changes. etcd also changes its v2 store when the membership
+   * changes, without a v2 request in the log.
+   */
   count(changeCount: number): void {
     this.#storeIndex += changeCount;
   }
@@ -97,7 +100,10 @@ export class V2Store {
       if (parentChildren?.has(name) === false) parentChildren.set(name, createDirectoryNode());
       parentChildren = parentChildren?.get(name)!.children;
     }
-    parentChildren?.set(pathSegments.at(-1)!, { ...updatedFields, children: isDirectory ? new Map() : undefined });
+    parentChildren?.set(pathSegments.at(-1)!, {
+      ...updatedFields,
+      children: isDirectory ? new Map() : undefined,
+    });
     return parentChildren !== undefined;
   }
 
@@ -105,12 +111,19 @@ export class V2Store {
     const existingNode = this.#find(pathSegments);
     if (existingNode === undefined || !meetsCondition(existingNode, request)) return false;
     const { isRecursive, isDirectory } = request;
-    if (existingNode.children !== undefined && !isRecursive && (!isDirectory || existingNode.children.size > 0))
+    if (
+      existingNode.children !== undefined &&
+      !isRecursive &&
+      (!isDirectory || existingNode.children.size > 0)
+    )
       return false;
     return this.#find(pathSegments.slice(0, -1))!.children!.delete(pathSegments.at(-1)!);
   }
 
-  /** Deletes the keys that have expired. etcd's leader triggers this twice a second, with a SYNC request in the log. To keep that cheap, the tree is walked only if a key is due to expire. */
+  /**
+   * Deletes the keys that have expired. etcd's leader triggers this twice a second, with a SYNC request in
+   * the log. To keep that cheap, the tree is walked only if a key is due to expire.
+   */
   #expire(nowMs: number): void {
     if (nowMs < this.#nextExpiry) return;
     this.#nextExpiry = Infinity;
@@ -153,5 +166,10 @@ function fromStoredNode({
   const expireTimeMs = Date.parse(ExpireTime);
   const children =
     Children && new Map(Object.entries(Children).map(([name, child]) => [name, fromStoredNode(child)]));
-  return { value, modifiedIndex, expiresAt: expireTimeMs > 0 ? expireTimeMs : Infinity, children: children ?? undefined };
+  return {
+    value,
+    modifiedIndex,
+    expiresAt: expireTimeMs > 0 ? expireTimeMs : Infinity,
+    children: children ?? undefined,
+  };
 }

@@ -47,7 +47,9 @@ export async function verifyCopy(
       const change = changeOf(row);
       const copiedVersion = copiedVersions[index];
       const isCurrent =
-        change?.kind === "put" && copiedVersion?.modRevision === row.main && copiedVersion.version === change.kv.version;
+        change?.kind === "put" &&
+        copiedVersion?.modRevision === row.main &&
+        copiedVersion.version === change.kv.version;
       if (isCurrent) versionHashSum = (versionHashSum + hashOfVersion(change.kv)) >>> 0;
       // `snapshot restore --bump-revision` writes a revision without a key. etcd's HashKV treats that row as
       // a key, so the hashes can't be compared.

@@ -20,7 +20,8 @@ export function describeRunningCopy(
   }));
   return {
     lineage: { ...currentIdentity, ancestors },
-    // If the last log entry is unknown, assume that it has the member's current term, the highest that it can have. Erring on the high side ensures that older data are never preferred over this member's data.
+    // If the last log entry is unknown, assume that it has the member's current term, the highest that it can
+    // have. Erring on the high side ensures that older data are never preferred over this member's data.
     last: reportedState?.lastEntry ?? { term, index: raftIndex },
     mayHaveLongerLog: reportedState?.lastEntry === undefined,
     committed: { index: raftIndex },

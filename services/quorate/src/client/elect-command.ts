@@ -64,7 +64,13 @@ async function printLeaders(
   await requireReachable(client);
   for await (const leader of client.election(electionName).observe({ signal })) {
     const header = { clusterId: 0n, memberId: 0n, revision: leader.modRevision, term: 0 };
-    const leaderAsRangeResult = { header, revision: leader.modRevision, keyValues: [leader], count: 0, more: false };
+    const leaderAsRangeResult = {
+      header,
+      revision: leader.modRevision,
+      keyValues: [leader],
+      count: 0,
+      more: false,
+    };
     printKeys(leaderAsRangeResult, format);
   }
   return 0;

@@ -51,7 +51,9 @@ export function historyCommand(): Command {
       process.stdout.write(renderHistory({ ...history, versions: printedVersions }, format));
       const writePeriodText = isForScript ? periodText(history.versions) : undefined;
       if (writePeriodText !== undefined)
-        process.stderr.write(`Written ${writePeriodText}. -w table and -w json have the time of each version.\n`);
+        process.stderr.write(
+          `Written ${writePeriodText}. -w table and -w json have the time of each version.\n`,
+        );
       if (unescapedViews.some(({ isHidden }) => isHidden))
         process.stderr.write("The data of Secrets is hidden. --show-secrets shows it.\n");
       const olderVersionsHint = historyEndHint(history);

@@ -7,9 +7,12 @@ export type KeepsLease = (key: Uint8Array) => boolean;
 const WRITE_ATTEMPTS_MAX = 3;
 
 /**
- * Runs a write whose puts keep the current leases of the given keys. A put does that with `ignoreLease`, but the cluster rejects this option for a key that doesn't exist. So this function first reads which keys exist.
+ * Runs a write whose puts keep the current leases of the given keys. A put does that with `ignoreLease`, but
+ * the cluster rejects this option for a key that doesn't exist. So this function first reads which keys
+ * exist.
  *
- * The client library's option `keepTtl` can't replace this function: it doesn't work in a transaction, and it needs read permission.
+ * The client library's option `keepTtl` can't replace this function: it doesn't work in a transaction, and it
+ * needs read permission.
  */
 export async function writeKeepingLeases<T>(
   client: Pick<QuorateClient, "range">,

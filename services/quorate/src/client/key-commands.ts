@@ -160,12 +160,18 @@ export function txnCommand(dialect: Dialect, render: typeof renderTransaction = 
       // The transaction is parsed twice. This first pass validates the text, and collects the keys whose
       // leases must be kept.
       const keysKeepingLease: Uint8Array[] = [];
-      parseTransaction(transactionText, { ...parseRules, keepsLease: (key) => keysKeepingLease.push(key) > 0 });
+      parseTransaction(transactionText, {
+        ...parseRules,
+        keepsLease: (key) => keysKeepingLease.push(key) > 0,
+      });
       await printCall(
         flags,
         async (client, callOptions) => {
           const result = await writeKeepingLeases(client, keysKeepingLease, (keepsLease) => {
-            const { conditions, then, otherwise } = parseTransaction(transactionText, { ...parseRules, keepsLease });
+            const { conditions, then, otherwise } = parseTransaction(transactionText, {
+              ...parseRules,
+              keepsLease,
+            });
             return client
               .txn()
               .if(...conditions)

@@ -27,17 +27,29 @@ const PR_SET_CHILD_SUBREAPER = 36;
 /** The `waitpid` flag for returning at once if the child hasn't exited. */
 const WNOHANG = 1;
 
-/** The shell script of the watchdog, a helper process that kills the locked command if `quorate lock` itself is killed. The script waits for a line on standard input. If the input ends without a line, `quorate lock` has been killed. The script then kills all processes that have the environment variable given in `$0`. It does so three times, to catch processes that were started meanwhile. */
+/**
+ * The shell script of the watchdog, a helper process that kills the locked command if `quorate lock` itself
+ * is killed. The script waits for a line on standard input. If the input ends without a line, `quorate lock`
+ * has been killed. The script then kills all processes that have the environment variable given in `$0`. It
+ * does so three times, to catch processes that were started meanwhile.
+ */
 const WATCHDOG_SCRIPT = `read -r line || for round in 1 2 3; do
   kill -KILL $(grep -lzxF "$0" /proc/[0-9]*/environ | cut -d/ -f3)
 done`;
 
 /** Tracks the child processes that the current process starts from now on, with all their descendants. */
 export class ProcessTree implements Disposable {
-  /** A marker variable to add to the environment of the command that `quorate lock` runs. If this process is killed, the command's processes have no common parent any more. A watchdog process then finds them by this variable, and kills them. */
+  /**
+   * A marker variable to add to the environment of the command that `quorate lock` runs. If this process is
+   * killed, the command's processes have no common parent any more. A watchdog process then finds them by
+   * this variable, and kills them.
+   */
   readonly environment: Readonly<Record<string, string>>;
   readonly #cleanupStack = new DisposableStack();
-  /** The pids of the children that this process had before it started the command. Examples are the watchdog process, and the `tee` that a shell starts for `> >(tee log)`. */
+  /**
+   * The pids of the children that this process had before it started the command. Examples are the watchdog
+   * process, and the `tee` that a shell starts for `> >(tee log)`.
+   */
   readonly #unrelatedChildPids: ReadonlySet<number>;
   /**
    * The processes that the previous scan found. On systems other than Linux, `init` adopts orphans, so they
@@ -45,7 +57,10 @@ export class ProcessTree implements Disposable {
    */
   #lastScannedProcesses: readonly ProcessEntry[] = [];
   #ownProcess: ProcessEntry | undefined;
-  /** Collects the exit status of an adopted orphan. Set only if this process is a subreaper, which needs Linux. */
+  /**
+   * Collects the exit status of an adopted orphan. Set only if this process is a subreaper, which needs
+   * Linux.
+   */
   #reapZombie: ((pid: number) => void) | undefined;
 
   constructor() {

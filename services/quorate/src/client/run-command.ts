@@ -10,7 +10,10 @@ import { ProcessTree } from "./process-tree";
 const FORWARDED_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 const LOCK_CHECK_INTERVAL_MS = 50;
 const BACKGROUND_SCAN_INTERVAL_MS = 200;
-/** How long leftover processes get between SIGTERM and SIGKILL. These are the processes that still run after the command was interrupted and has exited. The lock stays held during this time. */
+/**
+ * How long leftover processes get between SIGTERM and SIGKILL. These are the processes that still run after
+ * the command was interrupted and has exited. The lock stays held during this time.
+ */
 const LEFTOVER_PROCESS_GRACE_MS = 5000;
 /** The maximum time between SIGTERM and SIGKILL when the lock has been lost or is about to expire. */
 const LOCK_LOSS_GRACE_MS_MAX = 1000;
@@ -20,7 +23,10 @@ type Lock = Pick<HeldLock, "keyText" | "lost" | "remainingMs">;
 export interface RunOptions {
   /** Variables to add to the command's environment. */
   readonly environment: Readonly<Record<string, string>>;
-  /** Whether to wait for background processes that the command leaves behind when it exits normally. Daemons are never waited for. They are recognized by having left this process's session. */
+  /**
+   * Whether to wait for background processes that the command leaves behind when it exits normally. Daemons
+   * are never waited for. They are recognized by having left this process's session.
+   */
   readonly awaitsBackground: boolean;
 }
 
@@ -61,7 +67,10 @@ export async function runCommandUnderLock(
  */
 class RunningCommand implements Disposable {
   readonly #cleanupStack = new DisposableStack();
-  /** The time between SIGTERM and SIGKILL if the lock is lost. The command also gets SIGTERM when less than this time of the lease is left. */
+  /**
+   * The time between SIGTERM and SIGKILL if the lock is lost. The command also gets SIGTERM when less than
+   * this time of the lease is left.
+   */
   readonly #lockLossGraceMs: number;
   /** The last signal that this process got. */
   #receivedSignal: NodeJS.Signals | undefined;
@@ -78,7 +87,9 @@ class RunningCommand implements Disposable {
     private readonly tree: ProcessTree,
     private readonly lock: Lock,
   ) {
-    // The lock's lease is renewed when two thirds of its TTL are left. A renewal may need retries during a leader failover, and the command must be stopped one grace period before the lease expires. So the grace period is at most a sixth of the TTL, which leaves most of the time for the retries.
+    // The lock's lease is renewed when two thirds of its TTL are left. A renewal may need retries during a
+    // leader failover, and the command must be stopped one grace period before the lease expires. So the
+    // grace period is at most a sixth of the TTL, which leaves most of the time for the retries.
     this.#lockLossGraceMs = Math.min(LOCK_LOSS_GRACE_MS_MAX, lock.remainingMs / 6);
     for (const signal of FORWARDED_SIGNALS) this.#onSignal(signal, () => this.#forwardSignal(signal));
     this.#onSignal("SIGCHLD", () => void tree.scanRunning(child.pid));
@@ -115,7 +126,9 @@ class RunningCommand implements Disposable {
       pauseCount += 1;
     }
     if (this.#lockLossMessage === undefined) return wasInterrupted ? undefined : this.#receivedSignal;
-    // If the lock is about to expire, the cluster is probably unreachable. So wait until the lock is lost or renewed. Otherwise the caller's attempt to release the lock would fail, and that error would hide the one thrown below.
+    // If the lock is about to expire, the cluster is probably unreachable. So wait until the lock is lost or
+    // renewed. Otherwise the caller's attempt to release the lock would fail, and that error would hide the
+    // one thrown below.
     while (!this.lock.lost.aborted && this.lock.remainingMs < this.#lockLossGraceMs)
       await pause(LOCK_CHECK_INTERVAL_MS);
     throw new CommandError(this.#lockLossMessage);

@@ -10,7 +10,10 @@ const TXN_BLOCK_TITLES = [
   "success requests (get, put, del):",
   "failure requests (get, put, del):",
 ];
-/** The maximum size of a value on standard input. No member accepts more, even with the highest `--max-request-bytes`. */
+/**
+ * The maximum size of a value on standard input. No member accepts more, even with the highest
+ * `--max-request-bytes`.
+ */
 const VALUE_BYTES_MAX = 16 * 2 ** 20;
 /**
  * The maximum size of a transaction's text. It is four times the maximum value, because an escaped byte

@@ -41,7 +41,11 @@ export interface TransactionRules {
   readonly keepsLease?: KeepsLease;
 }
 
-/** Decodes the bytes of a transaction file, which an editor may have saved in various forms. UTF-16 is converted. In any other file all bytes are preserved, with one exception: if the file has no LF, each CR becomes an LF. */
+/**
+ * Decodes the bytes of a transaction file, which an editor may have saved in various forms. UTF-16 is
+ * converted. In any other file all bytes are preserved, with one exception: if the file has no LF, each CR
+ * becomes an LF.
+ */
 export function transactionText(bytes: Buffer): string {
   if (detectTextEncoding(bytes) !== "utf-8") return decodeTextFile(bytes);
   const text = bytesToArg(bytes);
@@ -116,7 +120,8 @@ const CONDITION_PATTERN =
   /^(\w+)\s*\(\s*("[^"\\]*(?:\\.[^"\\]*)*"|'[^']*'|`[^`]*`|[^"()\s]+)\s*\)\s*(=|!=|<|>)\s*([^\s=<>].*)$/s;
 
 function parseCondition(line: string): Condition {
-  const [, comparedField, quotedKey = "", operatorText, quotedValue = ""] = CONDITION_PATTERN.exec(line) ?? [];
+  const [, comparedField, quotedKey = "", operatorText, quotedValue = ""] =
+    CONDITION_PATTERN.exec(line) ?? [];
   if (comparedField === undefined)
     throw usageError('This is not a condition like mod("key") = "0", with =, !=, < or >.');
   const key = argToBytes(unquoteOperand(quotedKey));
@@ -138,7 +143,9 @@ function parseCondition(line: string): Condition {
     case "lease":
       return compare.lease(key, operator, parseLeaseId("The value", value));
     default:
-      throw usageError(`"${comparedField}" in this condition is not one of version, create, mod, value, lease.`);
+      throw usageError(
+        `"${comparedField}" in this condition is not one of version, create, mod, value, lease.`,
+      );
   }
 }
 
@@ -150,7 +157,10 @@ function unquoteOperand(text: string): string {
   return /^`([^`]*)`$/.exec(text)?.[1] ?? unquote(text);
 }
 
-/** The flags that take a value, as in `--limit=5` or `--limit 5`, in a transaction's operations. All other flags of an operation are booleans, as in `--prefix` or `--prefix=false`. */
+/**
+ * The flags that take a value, as in `--limit=5` or `--limit 5`, in a transaction's operations. All other
+ * flags of an operation are booleans, as in `--prefix` or `--prefix=false`.
+ */
 const FLAGS_WITH_VALUE = new Set([
   "lease",
   "limit",
@@ -190,7 +200,10 @@ function parseOperation(line: string, { dialect, keepsLease }: TransactionRules)
   const [operationName = "", ...args] = splitTxnLine(line);
   const etcdctlFlags = OPERATION_FLAGS.get(operationName);
   if (etcdctlFlags === undefined) throw usageError("It does not begin with put, get or del.");
-  const allowedFlags = [...etcdctlFlags, ...((dialect === "quorate" && QUORATE_ONLY_FLAGS.get(operationName)) || [])];
+  const allowedFlags = [
+    ...etcdctlFlags,
+    ...((dialect === "quorate" && QUORATE_ONLY_FLAGS.get(operationName)) || []),
+  ];
   const { flags, positional, flagLikeArg } = splitArgs(args, allowedFlags);
   const [key, valueOrRangeEnd, ...extraArgs] = positional.map(argToBytes);
   if (extraArgs.length > 0) throw usageError("It has too many words. Put text with spaces in quotes.");

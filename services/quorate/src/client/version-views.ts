@@ -73,7 +73,9 @@ function putView(
   const showsDifferences =
     options.full !== true &&
     (isKubernetes ? objectDescription.text !== "" : isStructuredValue && options.isHumanReadable);
-  const wholeObjectLines = isKubernetes ? (objectDescription.text.trimEnd() || `(${objectDescription.title})`).split("\n") : undefined;
+  const wholeObjectLines = isKubernetes
+    ? (objectDescription.text.trimEnd() || `(${objectDescription.title})`).split("\n")
+    : undefined;
   return {
     ...version,
     keyValue: isHidden ? withoutValue(keyValue) : keyValue,

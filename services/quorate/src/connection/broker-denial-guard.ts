@@ -1,6 +1,10 @@
 import { CommandError } from "../terminal/command-error";
 
-/** Matches the NATS subject of an inbox, on which a client receives responses. The subject contains the cluster's name. Every user may subscribe to its inbox in its own cluster, so a denied inbox suggests that the user gave the wrong cluster name. */
+/**
+ * Matches the NATS subject of an inbox, on which a client receives responses. The subject contains the
+ * cluster's name. Every user may subscribe to its inbox in its own cluster, so a denied inbox suggests that
+ * the user gave the wrong cluster name.
+ */
 const INBOX_SUBJECT_PATTERN = /^quorate\.[^.]+\.inbox\./;
 
 /**
@@ -11,7 +15,8 @@ export class BrokerDenialGuard {
   readonly #rejectedOnDenial = Promise.withResolvers<never>();
 
   constructor() {
-    this.#rejectedOnDenial.promise.catch(() => undefined); // avoid an unhandled rejection if nobody waits in `guard`
+    // Avoid an unhandled rejection if nobody waits in `guard`.
+    this.#rejectedOnDenial.promise.catch(() => undefined);
   }
 
   /** Call this with each subject that the broker refuses. */

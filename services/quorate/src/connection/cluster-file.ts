@@ -23,7 +23,10 @@ export interface ClusterFile {
   readonly cluster: string;
   readonly natsUrl: string;
   readonly processes: readonly ClusterProcess[];
-  /** The process that supervises the cluster's processes: its pid, and the path of its control socket. Absent after the cluster was stopped. */
+  /**
+   * The process that supervises the cluster's processes: its pid, and the path of its control socket. Absent
+   * after the cluster was stopped.
+   */
   readonly supervisor?: { readonly pid: number; readonly control: string };
 }
 
@@ -36,7 +39,10 @@ export interface ClusterProcess {
   readonly clientUrl?: string;
   readonly url?: string;
   readonly status: ProcessStatus;
-  /** The process's command line. If the supervisor is killed, the process may keep running, and is then recognized by this command line. */
+  /**
+   * The process's command line. If the supervisor is killed, the process may keep running, and is then
+   * recognized by this command line.
+   */
   readonly command: readonly string[];
 }
 

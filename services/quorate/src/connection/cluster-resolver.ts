@@ -21,14 +21,21 @@ import { flagOf } from "../terminal/command-name";
 import type { ClusterAddress, ConnectionFlags } from "./cluster-address";
 import { DATA_DIR_DEFAULT, readClusterFile, serviceCredentialsPath, type ClusterFile } from "./cluster-file";
 import { adminDirectory, readableMember, type AdminDirectory, type InstalledMember } from "./installation";
-import { findClusterNameAt, isBrokerListening, discoverLocalCluster, type DiscoveredCluster } from "./local-cluster";
+import {
+  findClusterNameAt,
+  isBrokerListening,
+  discoverLocalCluster,
+  type DiscoveredCluster,
+} from "./local-cluster";
 
 const DEFAULT_TIMEOUT_SECONDS = 5;
 
 /**
- * Returns the flags for connecting to etcd-style gRPC endpoints, with missing flags filled in from etcdctl's environment variables. Returns `undefined` if the command connects through a NATS broker instead.
+ * Returns the flags for connecting to etcd-style gRPC endpoints, with missing flags filled in from etcdctl's
+ * environment variables. Returns `undefined` if the command connects through a NATS broker instead.
  *
- * `ETCDCTL_ENDPOINTS` is used only if nothing selects a broker. People set that variable for a whole shell session, often to a more important cluster than the one that they mean now.
+ * `ETCDCTL_ENDPOINTS` is used only if nothing selects a broker. People set that variable for a whole shell
+ * session, often to a more important cluster than the one that they mean now.
  *
  * @throws {CommandError} A flag that needs `--endpoints` is given without it.
  */
@@ -52,7 +59,8 @@ export function resolveEndpointFlags(
 }
 
 /**
- * Returns what `quorate init` has set up for the cluster that the flags select. This is either the administrator's directory `admin/`, or the member that is installed on this machine.
+ * Returns what `quorate init` has set up for the cluster that the flags select. This is either the
+ * administrator's directory `admin/`, or the member that is installed on this machine.
  *
  * @throws {CommandError} `admin/` is missing or corrupt.
  */
@@ -66,7 +74,9 @@ export function findInstallation(
     return member?.dataDir === resolve(flags.dataDir) ? member : undefined;
   }
   const { natsUrl, cluster } = { ...brokerFlagsFromEnv(env), ...flags };
-  const runningDevCluster = isDevClusterRunningHere() ? readClusterFile(resolve(DATA_DIR_DEFAULT)) : undefined;
+  const runningDevCluster = isDevClusterRunningHere()
+    ? readClusterFile(resolve(DATA_DIR_DEFAULT))
+    : undefined;
   if (
     natsUrl !== undefined ||
     (runningDevCluster !== undefined && (cluster ?? runningDevCluster.cluster) === runningDevCluster.cluster)
@@ -112,9 +122,14 @@ export async function resolveClusterAddress(
   const isDevelopment = flags.natsUrl === undefined && devCluster !== undefined;
   const discoverCredentials = (): string | undefined => {
     const devClusterCredentials =
-      discoveredCluster.servers === devCluster?.natsUrl ? developmentCredentials(dataDir, brokerUser) : undefined;
+      discoveredCluster.servers === devCluster?.natsUrl
+        ? developmentCredentials(dataDir, brokerUser)
+        : undefined;
     if (devClusterCredentials !== undefined || isDevelopment) return devClusterCredentials;
-    return localCredentials({ natsUrl: discoveredCluster.servers, cluster: discoveredCluster.cluster }, brokerUser);
+    return localCredentials(
+      { natsUrl: discoveredCluster.servers, cluster: discoveredCluster.cluster },
+      brokerUser,
+    );
   };
   const brokerCredentials = flags.brokerCredentials === undefined ? discoverCredentials() : undefined;
   return {
@@ -153,7 +168,10 @@ async function installationLogin(
   return login && (await isBrokerListening(login.natsUrl)) ? login : undefined;
 }
 
-/** Returns the path of the secret with which a broker user logs in to a development cluster. Only the backup user needs a secret there, because it reads the members' state. */
+/**
+ * Returns the path of the secret with which a broker user logs in to a development cluster. Only the backup
+ * user needs a secret there, because it reads the members' state.
+ */
 function developmentCredentials(dataDir: string, brokerUser: MemberUser): string | undefined {
   const path = serviceCredentialsPath(dataDir);
   return brokerUser === "backup" && existsSync(path) ? path : undefined;
@@ -172,7 +190,11 @@ async function discoverCluster(
  * Adds the broker login to the flags. With `--data-dir`, the login comes from that member's data directory.
  * Otherwise it comes from environment variables.
  */
-function withBrokerLogin(flags: ConnectionFlags, env: NodeJS.ProcessEnv, brokerUser: MemberUser): ConnectionFlags {
+function withBrokerLogin(
+  flags: ConnectionFlags,
+  env: NodeJS.ProcessEnv,
+  brokerUser: MemberUser,
+): ConnectionFlags {
   const { dataDir, ...otherFlags } = flags;
   if (dataDir === undefined) return { ...brokerFlagsFromEnv(env), ...flags };
   const memberLoginFlags = memberLogin(resolve(dataDir), brokerUser);

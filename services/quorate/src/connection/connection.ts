@@ -116,7 +116,8 @@ async function connect(
           credentialsFile: brokerCredentials,
           ...(Object.values(tls).some((file) => file !== undefined) && { tls }),
           onDenied: (subject) => {
-            const isOptionalOverviewRequest = flags.isOverviewOptional === true && subject.endsWith(".maintenance.overview");
+            const isOptionalOverviewRequest =
+              flags.isOverviewOptional === true && subject.endsWith(".maintenance.overview");
             if (!isOptionalOverviewRequest) denialGuard.reportDenied(subject);
           },
         },

@@ -2,7 +2,10 @@ import type { QuorateError, Failure } from "@quorate/client";
 import { identifyFailure } from "@quorate/client/internal";
 import { commandName } from "../terminal/command-name";
 
-/** The advice to print for each error that the cluster can return. When a text is printed, `quorate` in its commands is replaced by the name under which the program was invoked. */
+/**
+ * The advice to print for each error that the cluster can return. When a text is printed, `quorate` in its
+ * commands is replaced by the name under which the program was invoked.
+ */
 const ADVICE_BY_FAILURE: Partial<Record<Failure, string>> = {
   compacted: "That history is deleted. Leave out --rev, or choose a later revision.",
   "future-revision":

@@ -48,7 +48,10 @@ export interface InstalledMember {
   readonly witnessFiles: S3Files;
 }
 
-/** The directory `admin/` that `quorate init` writes for the administrator, with the settings for reaching the cluster and its backups. */
+/**
+ * The directory `admin/` that `quorate init` writes for the administrator, with the settings for reaching the
+ * cluster and its backups.
+ */
 export interface AdminDirectory {
   readonly cluster: string;
   /** The flags for logging in to the cluster's brokers. */
@@ -64,13 +67,18 @@ export interface AdminDirectory {
  * @throws {CommandError} There is such a member, but this user may not read its settings.
  */
 export function installedMember(fileSystemRoot = "/"): InstalledMember | undefined {
-  const systemdUnit = MEMBER_UNITS.findLast((candidate) => existsSync(join(fileSystemRoot, systemdDropInPath(candidate))));
-  const [generatedFile, ...overrideFiles] = systemdUnit === undefined ? [] : listEnvironmentFiles(fileSystemRoot, systemdUnit);
+  const systemdUnit = MEMBER_UNITS.findLast((candidate) =>
+    existsSync(join(fileSystemRoot, systemdDropInPath(candidate))),
+  );
+  const [generatedFile, ...overrideFiles] =
+    systemdUnit === undefined ? [] : listEnvironmentFiles(fileSystemRoot, systemdUnit);
   if (systemdUnit === undefined || generatedFile === undefined) return undefined;
   const memberVariables = readEnvironmentFiles([generatedFile, ...overrideFiles]);
   const { ETCD_NAME: name, ETCD_INITIAL_CLUSTER_TOKEN: cluster } = memberVariables;
   if (name === undefined || cluster === undefined) return undefined;
-  const backupAgentVariables = readEnvironmentFiles(listEnvironmentFiles(fileSystemRoot, `backup-agent@${name}`));
+  const backupAgentVariables = readEnvironmentFiles(
+    listEnvironmentFiles(fileSystemRoot, `backup-agent@${name}`),
+  );
   const { QUORATE_TARGET: target, QUORATE_ENCRYPTION_KEY_FILE: encryptionKeyPath } = backupAgentVariables;
   const configDir = dirname(generatedFile);
   const { uid, gid } = statSync(generatedFile);
@@ -111,7 +119,8 @@ export function cacheInstallation(): AdminDirectory | undefined {
   try {
     cachedAdminDirectory = adminDirectoryPath ? readAdminDirectory(adminDirectoryPath) : undefined;
   } catch (error) {
-    // Ignore a missing or corrupt directory for now. `adminDirectory` reads it again when it is needed, and reports the error then.
+    // Ignore a missing or corrupt directory for now. `adminDirectory` reads it again when it is needed, and
+    // reports the error then.
     if (!(error instanceof CommandError)) throw error;
   }
   return cachedAdminDirectory?.directory;
@@ -130,7 +139,8 @@ export function readableMember(): InstalledMember | undefined {
 /**
  * Returns the administrator's directory that `QUORATE_ADMIN_DIR` names (`admin/env.sh` sets that variable).
  *
- * Returns `undefined` if `endpoints` contains an address of another cluster. That happens when somebody sources `admin/env.sh`, and then points `ETCDCTL_ENDPOINTS` at another cluster in the same shell.
+ * Returns `undefined` if `endpoints` contains an address of another cluster. That happens when somebody
+ * sources `admin/env.sh`, and then points `ETCDCTL_ENDPOINTS` at another cluster in the same shell.
  *
  * @throws {CommandError} The directory is missing or corrupt.
  */
@@ -175,7 +185,9 @@ function readAdminDirectory(path: string): {
     backups: {
       target: clusterPlan.backupTarget ?? LOCAL_BACKUPS_DIRECTORY,
       encryptionKeyFile: adminFiles.backupKey,
-      s3Files: existsSync(adminFiles.s3Credentials) ? { credentialsFile: adminFiles.s3Credentials } : undefined,
+      s3Files: existsSync(adminFiles.s3Credentials)
+        ? { credentialsFile: adminFiles.s3Credentials }
+        : undefined,
     },
   };
   return { addresses: clientUrls, directory };
@@ -187,7 +199,9 @@ function toS3Settings(variables: Readonly<Record<string, string>>): S3Files {
 
 /** Returns the environment files that a systemd unit's drop-in lists. Later files override earlier files. */
 function listEnvironmentFiles(root: string, unit: string): string[] {
-  const lines = readSettingsText(join(root, systemdDropInPath(unit))).matchAll(/^EnvironmentFile=-?(\/.*)$/gm);
+  const lines = readSettingsText(join(root, systemdDropInPath(unit))).matchAll(
+    /^EnvironmentFile=-?(\/.*)$/gm,
+  );
   return [...lines].map(([, path]) => join(root, path!));
 }
 

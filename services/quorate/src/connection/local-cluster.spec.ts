@@ -19,7 +19,10 @@ describe("the cluster on this machine", () => {
   it("is the one that is wanted, or the development cluster", async () => {
     const [plain, dev, prod] = [await brokerOf(), await brokerOf("dev"), await brokerOf("prod")];
     expect(await discoverLocalCluster("prod", {}, [plain, prod])).toEqual({ cluster: "prod", servers: prod });
-    expect(await discoverLocalCluster("other", {}, [plain, prod])).toEqual({ cluster: "other", servers: plain });
+    expect(await discoverLocalCluster("other", {}, [plain, prod])).toEqual({
+      cluster: "other",
+      servers: plain,
+    });
     expect(await discoverLocalCluster(undefined, {}, [prod, dev])).toEqual({ cluster: "dev", servers: dev });
     expect(await discoverLocalCluster(undefined, {}, [plain])).toEqual({ cluster: "dev", servers: plain });
   });
@@ -27,6 +30,8 @@ describe("the cluster on this machine", () => {
   it("is missed at once if nothing listens", async () => {
     const url = await brokerOf();
     await new Promise((resolve) => void servers.pop()!.close(resolve));
-    await expect(discoverLocalCluster(undefined, {}, [url])).rejects.toThrow("No cluster runs on this machine");
+    await expect(discoverLocalCluster(undefined, {}, [url])).rejects.toThrow(
+      "No cluster runs on this machine",
+    );
   });
 });

@@ -27,7 +27,8 @@ interface BrokerProbe {
 }
 
 /**
- * Finds a cluster on this machine by probing the ports at which brokers may listen. There are several such ports, because each member has its own broker, and takes another port if the first is in use.
+ * Finds a cluster on this machine by probing the ports at which brokers may listen. There are several such
+ * ports, because each member has its own broker, and takes another port if the first is in use.
  *
  * @param requestedName The name of the cluster. Default: the cluster that runs here.
  * @param urls The addresses at which brokers may listen.
@@ -81,12 +82,16 @@ export async function findClusterNameAt(servers: string, flags: ConnectionFlags)
 }
 
 /**
- * Returns the name of the only Quorate cluster that uses these brokers. A member's broker reports the name of its cluster, but a standalone broker may report any name. So a name counts as confirmed only if a gateway of that cluster responds.
+ * Returns the name of the only Quorate cluster that uses these brokers. A member's broker reports the name of
+ * its cluster, but a standalone broker may report any name. So a name counts as confirmed only if a gateway
+ * of that cluster responds.
  *
  * @throws {CommandError} There are several clusters.
  */
 async function identifyCluster(brokers: readonly BrokerProbe[], flags: ConnectionFlags): Promise<string> {
-  const brokerUrlByClusterName = new Map(brokers.map(({ url, clusterName = CLUSTER_DEFAULT }) => [clusterName, url]));
+  const brokerUrlByClusterName = new Map(
+    brokers.map(({ url, clusterName = CLUSTER_DEFAULT }) => [clusterName, url]),
+  );
   const [firstName = CLUSTER_DEFAULT] = brokerUrlByClusterName.keys();
   if (firstName === CLUSTER_DEFAULT && brokerUrlByClusterName.size <= 1) return firstName;
   if (brokers.some(({ clusterName }) => clusterName === CLUSTER_DEFAULT)) return CLUSTER_DEFAULT;

@@ -25,7 +25,11 @@ type ClusterCall<T> = (client: QuorateClient, options: CallOptions, connection: 
  * Calls the cluster, and prints the result in the format that `-w` selects. `call` must pass its `options` on
  * to the request whose response header should be printed.
  */
-export async function printCall<T>(flags: OutputFlags, call: ClusterCall<T>, render: Renderer<T>): Promise<void> {
+export async function printCall<T>(
+  flags: OutputFlags,
+  call: ClusterCall<T>,
+  render: Renderer<T>,
+): Promise<void> {
   if (flags.writeOut === "protobuf")
     return void process.stdout.write(await fetchEncodedResponse(flags, call));
   const format = parseOutputFormat(flags.writeOut);

@@ -23,6 +23,11 @@ export async function findRespondingClusters(
     { ...brokerAccessOptions, inboxPrefix, name: "quorate-cli" },
     { clock: systemClock },
   );
-  const options = { inboxPrefix, services: [SERVICE_NAME.gateway], listenMs: RESPONSE_WAIT_MS, expected: expectedCluster };
+  const options = {
+    inboxPrefix,
+    services: [SERVICE_NAME.gateway],
+    listenMs: RESPONSE_WAIT_MS,
+    expected: expectedCluster,
+  };
   return await listenForClusters(options, { transport, clock: systemClock });
 }

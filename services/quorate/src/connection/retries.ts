@@ -2,7 +2,9 @@ import { pause } from "@quorate/base";
 import { QuorateError, QuotaError, type CallOptions, type QuorateClient } from "@quorate/client";
 import { fetchHomeMemberStatus } from "./unresponsive-members";
 
-/** The timeout for the first attempt at each call of a long-running command, such as an export or an import. */
+/**
+ * The timeout for the first attempt at each call of a long-running command, such as an export or an import.
+ */
 export const CALL_TIMEOUT_MS = 15_000;
 /**
  * The call timeout doubles each time it expires, up to this limit, because a large page of keys takes long on
@@ -35,7 +37,10 @@ export async function forEachConcurrently<T>(
   await Promise.all(Array.from({ length: concurrency }, processRemainingItems));
 }
 
-/** Throws if the cluster has no quorum, within the command's normal short timeout. Call this before a long job that uses `withRetries`. Otherwise the job's first call would retry for a long time before it fails. */
+/**
+ * Throws if the cluster has no quorum, within the command's normal short timeout. Call this before a long job
+ * that uses `withRetries`. Otherwise the job's first call would retry for a long time before it fails.
+ */
 export async function requireQuorum(client: Pick<QuorateClient, "members">): Promise<void> {
   await client.members();
 }

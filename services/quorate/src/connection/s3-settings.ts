@@ -31,7 +31,9 @@ export async function useS3Settings(
   for (const installedTarget of listInstalledTargets())
     if (await isSameTarget(url, installedTarget))
       return await useS3Files(
-        knownFiles ? { ...knownFiles, variables: installedTarget.s3Files?.variables } : installedTarget.s3Files,
+        knownFiles
+          ? { ...knownFiles, variables: installedTarget.s3Files?.variables }
+          : installedTarget.s3Files,
       );
   return await useS3Files(knownFiles);
 }
@@ -39,7 +41,8 @@ export async function useS3Settings(
 /**
  * Returns the canonical address of a backup store, as agents report it.
  *
- * @param knownFiles The S3 configuration files of the agent, member or installation that `target` came from. `undefined` if the operator typed it.
+ * @param knownFiles The S3 configuration files of the agent, member or installation that `target` came from.
+ *   `undefined` if the operator typed it.
  */
 export async function resolveStoreAddress(target: string, knownFiles?: S3Files): Promise<string> {
   using _s3Settings = await useS3Settings(target, knownFiles);

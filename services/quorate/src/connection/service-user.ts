@@ -40,7 +40,9 @@ const FILE_VARIABLES = [
 /**
  * If the command runs as root, switches to the OS user `owner`.
  *
- * @param flags The command's flags. A path in the flags that `owner` can't read is replaced by the path of a readable copy. The same is done for paths in environment variables, and for the paths into the `admin/` directory that `quorate init` has written.
+ * @param flags The command's flags. A path in the flags that `owner` can't read is replaced by the path of a
+ *   readable copy. The same is done for paths in environment variables, and for the paths into the `admin/`
+ *   directory that `quorate init` has written.
  */
 export async function becomeServiceUser(owner: Owner, flags: object = {}): Promise<void> {
   if (process.getuid?.() !== 0 || owner.uid === 0) return;

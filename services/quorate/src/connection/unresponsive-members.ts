@@ -14,7 +14,9 @@ export async function findUnresponsiveMembers(
 ): Promise<string[] | "all" | undefined> {
   const overview = await client.inspection.overview(options).catch(() => undefined);
   if (overview === undefined) return undefined;
-  const unresponsiveNames = overview.members.filter(({ state }) => state === undefined).map(({ name }) => name);
+  const unresponsiveNames = overview.members
+    .filter(({ state }) => state === undefined)
+    .map(({ name }) => name);
   if (unresponsiveNames.length === overview.members.length) return "all";
   return unresponsiveNames.length === 0 ? undefined : unresponsiveNames;
 }

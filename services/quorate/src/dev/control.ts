@@ -53,7 +53,10 @@ export function controlSocketPath(dataDir: string): string {
  *
  * @throws {CommandError} Another supervisor uses the socket.
  */
-export async function serveControl(socketPath: string, handle: ControlRequestHandler): Promise<AsyncDisposable> {
+export async function serveControl(
+  socketPath: string,
+  handle: ControlRequestHandler,
+): Promise<AsyncDisposable> {
   // A killed supervisor leaves its socket file behind. Remove the file if nothing accepts connections on it.
   if (!(await isSupervisorRunning(socketPath))) rmSync(socketPath, { force: true });
   const server = createServer((socket) => serveControlConnection(socket, handle));

@@ -16,7 +16,10 @@ import {
 export interface DataDirectoryOptions extends RequestedTopology {
   /** The absolute path of the cluster's data directory. */
   readonly dataDir: string;
-  /** If true, the directory is emptied first (`--fresh`). Only a directory that `quorate dev` has created is emptied. */
+  /**
+   * If true, the directory is emptied first (`--fresh`). Only a directory that `quorate dev` has created is
+   * emptied.
+   */
   readonly fresh: boolean;
 }
 

@@ -42,10 +42,14 @@ export async function runDetached(options: DevOptions): Promise<string> {
     value === undefined ? [] : [toDevFlagNames(`--${flag}`), `${value}`],
   );
   if (options.openBroker) flags.push("--open-broker");
-  const supervisorProcess = spawn(process.execPath, [process.argv[1] ?? "", "dev", "--supervised", ...flags], {
-    detached: true,
-    stdio: ["ignore", logDescriptor, logDescriptor, "ipc"],
-  });
+  const supervisorProcess = spawn(
+    process.execPath,
+    [process.argv[1] ?? "", "dev", "--supervised", ...flags],
+    {
+      detached: true,
+      stdio: ["ignore", logDescriptor, logDescriptor, "ipc"],
+    },
+  );
   closeSync(logDescriptor);
   // Ctrl-C reaches only this process, not the detached supervisor. Pass the signal on, so that no
   // half-started cluster stays behind.
@@ -59,7 +63,9 @@ export async function runDetached(options: DevOptions): Promise<string> {
   const pendingStartReport = new Promise<StartReport>((resolve) => {
     supervisorProcess.once("message", (message) => resolve(message as StartReport));
     supervisorProcess.once("error", (error) => resolve({ kind: "failed", text: error.message }));
-    supervisorProcess.once("exit", () => resolve({ kind: "failed", text: `The supervisor ended. See ${logPath}.` }));
+    supervisorProcess.once("exit", () =>
+      resolve({ kind: "failed", text: `The supervisor ended. See ${logPath}.` }),
+    );
   });
   const report = await withProgress(
     (seconds) => printIfTerminal(`Still starting after ${seconds} s ...`),
@@ -68,7 +74,8 @@ export async function runDetached(options: DevOptions): Promise<string> {
   // The supervisor may have reported "ready" just before the signal reached it. The supervisor still stops,
   // so the start counts as interrupted.
   if (report.kind === "failed" || isInterrupted) {
-    if (supervisorProcess.exitCode === null && supervisorProcess.signalCode === null) await once(supervisorProcess, "exit");
+    if (supervisorProcess.exitCode === null && supervisorProcess.signalCode === null)
+      await once(supervisorProcess, "exit");
     throw new CommandError(isInterrupted ? "The start was interrupted. No process is left." : report.text);
   }
   supervisorProcess.removeAllListeners();

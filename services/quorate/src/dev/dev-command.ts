@@ -156,7 +156,10 @@ async function supervise(
   using ownDevBroker =
     natsServerPath === undefined
       ? undefined
-      : await prepareDevBroker({ cluster, dataDir, url: natsUrl, isOpen: isBrokerOpenToAll }, portReservations);
+      : await prepareDevBroker(
+          { cluster, dataDir, url: natsUrl, isOpen: isBrokerOpenToAll },
+          portReservations,
+        );
   const broker = ownDevBroker ?? { url: natsUrl };
   const planCurrentProcesses = (): ProcessPlan[] =>
     planProcesses({

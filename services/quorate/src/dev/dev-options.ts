@@ -30,7 +30,10 @@ export interface DevFlags {
   readonly alarmClear?: string;
   readonly autoCompactionMode?: string;
   readonly autoCompactionRetention?: string;
-  /** "on" or "off": whether a member with lost or corrupt data replaces itself. `true` if the flag has no value. */
+  /**
+   * "on" or "off": whether a member with lost or corrupt data replaces itself. `true` if the flag has no
+   * value.
+   */
   readonly autoHeal?: string | true;
   readonly ballastBytes?: string;
   readonly memoryLimit?: string;
@@ -38,7 +41,10 @@ export interface DevFlags {
   readonly corruptCheckTime?: string;
   /** The time in which a member reads all its data once, to find corruption. */
   readonly scrubInterval?: string;
-  /** The address of the witness. `true` if the flag has no value: the witness is then a directory in `--data-dir`. */
+  /**
+   * The address of the witness. `true` if the flag has no value: the witness is then a directory in
+   * `--data-dir`.
+   */
   readonly witness?: string | true;
   readonly backupTarget?: string;
   readonly backupSchedule?: string;
@@ -192,7 +198,8 @@ function parseAutoHeal({ autoHeal = true }: DevFlags): boolean {
  */
 function parseNodeFlags(flags: DevFlags): Record<string, string> {
   const { alarmClear, autoCompactionMode, autoCompactionRetention } = flags;
-  // `quorate dev` defaults to the compaction mode "space", except in two cases in which etcd's default mode applies:
+  // `quorate dev` defaults to the compaction mode "space", except in two cases in which etcd's default mode
+  // applies:
   // - A retention is given without a mode. That means "periodic", as in etcd.
   // - `--alarm-clear manual` is given. That flag is meant for trying out how etcd behaves with a full store.
   const usesEtcdCompactionDefault = autoCompactionRetention !== undefined || alarmClear === "manual";

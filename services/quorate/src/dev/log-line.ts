@@ -51,7 +51,11 @@ const NATS_LEVELS: Readonly<Record<string, LogLevel>> = {
  * @returns `undefined` for lines that aren't shown in the terminal: empty lines, and the broker's info and
  *   debug lines.
  */
-export function renderLogLine(processName: string, line: string, options: LogLineOptions): string | undefined {
+export function renderLogLine(
+  processName: string,
+  line: string,
+  options: LogLineOptions,
+): string | undefined {
   if (line.trim() === "") return undefined;
   const brokerRecord = parseNatsRecord(line);
   if (brokerRecord !== undefined && (brokerRecord.level === "info" || brokerRecord.level === "debug"))

@@ -37,7 +37,10 @@ export class ManagedProcess {
   /** Only for a broker process: detects that the broker hangs, and has it replaced. */
   #watchdog: BrokerWatchdog | undefined;
 
-  /** @param plan How to start the process. If this property is changed, the new plan takes effect at the next start. */
+  /**
+   * @param plan How to start the process. If this property is changed, the new plan takes effect at the next
+   *   start.
+   */
   constructor(
     public plan: ProcessPlan,
     private readonly dependencies: ManagedProcessDependencies,

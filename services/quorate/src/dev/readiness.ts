@@ -68,7 +68,8 @@ async function checkReady({ cluster, natsUrl, clientUrls }: ReadinessOptions): P
 /**
  * Makes a test write, and returns the client URLs of all members.
  *
- * @returns `undefined` if the cluster refuses the request for lack of a login. Such a refusal also shows that the cluster has a quorum.
+ * @returns `undefined` if the cluster refuses the request for lack of a login. Such a refusal also shows that
+ *   the cluster has a quorum.
  */
 async function testWriteAndListUrls(client: QuorateClient): Promise<readonly string[] | undefined> {
   try {

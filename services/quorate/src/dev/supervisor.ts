@@ -44,7 +44,10 @@ const BROKER_POLL_MS = 50;
  * its vote during that time.
  */
 const REMOVED_MEMBER_GRACE_MS = 10_000;
-/** The order in which the services are stopped. Each service is stopped before the services that it depends on. */
+/**
+ * The order in which the services are stopped. Each service is stopped before the services that it depends
+ * on.
+ */
 const STOP_ORDER = ["backup-agent", "kv-gateway", "watch-fanout", "raft-node", "nats-server"] as const;
 
 /**
@@ -203,7 +206,8 @@ export class Supervisor {
     const oldGatewayArgs = gateways.map(({ plan }) => plan.args.join());
     this.#refreshProcessPlans();
     for (const [index, gateway] of gateways.entries()) {
-      if (gateway.plan.args.join() === oldGatewayArgs[index] || gateway.process.status !== "running") continue;
+      if (gateway.plan.args.join() === oldGatewayArgs[index] || gateway.process.status !== "running")
+        continue;
       await gateway.process.kill();
       gateway.start();
     }

@@ -30,7 +30,8 @@ export class EndpointPool implements Disposable {
   async connection(): Promise<GrpcConnection> {
     const awaitedConnection = this.#currentConnection;
     const current = await awaitedConnection?.catch(() => undefined);
-    // The client library may still retry a login after the command has given up. Don't open a new connection for that retry, because the connection would keep the process alive.
+    // The client library may still retry a login after the command has given up. Don't open a new connection
+    // for that retry, because the connection would keep the process alive.
     if (this.#isClosed) throw new CommandError("The command has ended.");
     // Another call has replaced the connection during the wait, so start over.
     if (awaitedConnection !== this.#currentConnection) return await this.connection();

@@ -117,7 +117,9 @@ const UNIX_SOCKET_PATTERN = /^unix(s?):(?:\/\/)?(.+)$/;
 export function parseEndpoints(endpointList: string, usesTls: boolean): GrpcAddress[] {
   // Skip empty entries, because a script that builds the list in a loop leaves a comma at one end.
   const parts = endpointList.split(",").flatMap((part) => part.trim() || []);
-  return (parts.length === 0 ? [endpointList] : parts).map((part) => parseEndpoint(part, usesTls, endpointList));
+  return (parts.length === 0 ? [endpointList] : parts).map((part) =>
+    parseEndpoint(part, usesTls, endpointList),
+  );
 }
 
 function parseEndpoint(text: string, usesTls: boolean, wholeEndpointList: string): GrpcAddress {
@@ -125,7 +127,9 @@ function parseEndpoint(text: string, usesTls: boolean, wholeEndpointList: string
   if (path !== undefined) return { text, isTls: tlsSuffix === "s" || usesTls, target: { path } };
   const [, scheme, host, port] = HOST_AND_PORT_PATTERN.exec(text) ?? [];
   if (host === undefined || !(Number(port) > 0 && Number(port) < 65_536)) {
-    // The list is split at commas, and a password may contain a comma. `text` may then hold a fragment of the password, which `hideCredentials` can't recognize. So if the list contains credentials, show the whole list with the password hidden.
+    // The list is split at commas, and a password may contain a comma. `text` may then hold a fragment of the
+    // password, which `hideCredentials` can't recognize. So if the list contains credentials, show the whole
+    // list with the password hidden.
     const redactedAddress = hideCredentials(wholeEndpointList.includes("@") ? wholeEndpointList : text);
     throw usageError(
       `--endpoints "${redactedAddress}" is not an address such as 127.0.0.1:2379 or https://HOST:2379.`,

@@ -28,7 +28,10 @@ const FAILOVER_CODES: ReadonlySet<number> = new Set([GrpcCode.UNAVAILABLE, GrpcC
 const LEADER_NOT_IN_ENDPOINTS_MESSAGE =
   "none of --endpoints is the leader's: name all members, as `quorate members` lists them";
 
-/** The result of a gRPC call. `wasNotSent` is true if the server has certainly not processed the call, so that even a write may be retried. */
+/**
+ * The result of a gRPC call. `wasNotSent` is true if the server has certainly not processed the call, so that
+ * even a write may be retried.
+ */
 type CallResult = BatchCallResult & { readonly wasNotSent?: boolean };
 
 /**
@@ -80,7 +83,12 @@ export class EndpointTransport implements EndpointConnection {
     return toRequestResult(mustFindLeader ? await this.#callLeader(grpcPath, payload, options) : result);
   }
 
-  async #call(grpcPath: string, request: Uint8Array, options: CallOptions, mayRetry = true): Promise<CallResult> {
+  async #call(
+    grpcPath: string,
+    request: Uint8Array,
+    options: CallOptions,
+    mayRetry = true,
+  ): Promise<CallResult> {
     let connection: GrpcConnection;
     try {
       connection = await this.pool.connection();
@@ -89,7 +97,9 @@ export class EndpointTransport implements EndpointConnection {
     }
     const result = await this.#callOnConnection(connection, grpcPath, request, options);
     if (!result.ok && FAILOVER_CODES.has(result.code)) this.pool.failOver(connection);
-    return result.wasNotSent === true && mayRetry ? await this.#call(grpcPath, request, options, false) : result;
+    return result.wasNotSent === true && mayRetry
+      ? await this.#call(grpcPath, request, options, false)
+      : result;
   }
 
   /**

@@ -33,11 +33,16 @@ import {
   UNFILTERED_WATCH_ADVICE,
 } from "./progress-fallback";
 
-/** The number that identifies a watcher within its stream. It is also the watch id that is sent to the server. */
+/**
+ * The number that identifies a watcher within its stream. It is also the watch id that is sent to the server.
+ */
 type WatcherNumber = ReturnType<WatchStream["create"]>;
 type WatcherSpec = Parameters<WatchStream["create"]>[0] & { readonly progressNotify?: boolean };
 export type Revision = Parameters<WatchStream["create"]>[1];
-/** One notification for the listener: a watcher's events, its progress, its creation, or the compaction of its start revision. */
+/**
+ * One notification for the listener: a watcher's events, its progress, its creation, or the compaction of its
+ * start revision.
+ */
 type WatchItem = Parameters<WatchListener["receive"]>[0][number];
 export type WatchResponse = ReturnType<typeof etcdserverpb.WatchResponse.decode>;
 
@@ -46,7 +51,11 @@ export interface EndpointWatchListener extends Omit<WatchListener, "receive" | "
   readonly needsLeader?: boolean;
   /** Called with the events and other notifications of each response. */
   readonly receive?: WatchListener["receive"];
-  /** An alternative to `receive`, for a listener that needs the server's raw responses. `delivery` is the response's sequence number. Once the listener has handled the response, it passes that number to the stream's `consumed` method. */
+  /**
+   * An alternative to `receive`, for a listener that needs the server's raw responses. `delivery` is the
+   * response's sequence number. Once the listener has handled the response, it passes that number to the
+   * stream's `consumed` method.
+   */
   readonly onResponse?: (response: WatchResponse, delivery: number) => void;
 }
 
@@ -73,7 +82,10 @@ const GO_STATUS_PREFIX = /^rpc error: code = \w+ desc = /;
  */
 export class EndpointWatch implements WatchStream {
   readonly #watchers = new Map<WatcherNumber, Watcher>();
-  /** The watchers that this client has canceled because their start revision was compacted. A watcher stays in this set until the server confirms the cancellation. */
+  /**
+   * The watchers that this client has canceled because their start revision was compacted. A watcher stays in
+   * this set until the server confirms the cancellation.
+   */
   readonly #watchersBeingCanceled = new Set<WatcherNumber>();
   #stream: GrpcStream | undefined;
   #lastWatcherNumber = 0;
@@ -201,7 +213,8 @@ export class EndpointWatch implements WatchStream {
     this.#stream = undefined;
     if (this.#isClosed) return;
     if (status.code !== 0 && status.code !== GrpcCode.UNAVAILABLE) return this.#handleRefusal(status);
-    // Tell the user only if no watch fan-out runs, or if the audit log lags. Other failures come from a shutdown or an election, and pass quickly.
+    // Tell the user only if no watch fan-out runs, or if the audit log lags. Other failures come from a
+    // shutdown or an election, and pass quickly.
     if (status.name === "no-fanout" || status.name === "audit-log-behind") this.listener.interrupted?.();
     this.pool.failOver(connection);
     this.#openLater();
@@ -217,10 +230,14 @@ export class EndpointWatch implements WatchStream {
       return this.#endWithError(new QuorateError("UNKNOWN", message, "definite", { failure }));
     if (accessDenialReason === "permission-denied" && this.#isUnfiltered)
       return this.#endWithError(
-        new AccessError(accessDenialReason, "PERMISSION_DENIED", `${message}. ${UNFILTERED_WATCH_ADVICE}`, { failure }),
+        new AccessError(accessDenialReason, "PERMISSION_DENIED", `${message}. ${UNFILTERED_WATCH_ADVICE}`, {
+          failure,
+        }),
       );
     if (this.#session === undefined || this.#hasRenewedLogin || accessDenialReason === "permission-denied")
-      return this.#endWithError(new AccessError(accessDenialReason, "PERMISSION_DENIED", message, { failure }));
+      return this.#endWithError(
+        new AccessError(accessDenialReason, "PERMISSION_DENIED", message, { failure }),
+      );
     this.#hasRenewedLogin = true;
     const refusedStream = this.#stream;
     this.#stream = undefined;
@@ -289,7 +306,9 @@ export class EndpointWatch implements WatchStream {
     if (matchingEvents.length === 0)
       return [{ kind: "progress", revision: (watcher.next - 1) as Revision, watchers: [watcherNumber] }];
     const encodedEvents = matchingEvents.map((event) => mvccpb.Event.encode(event).finish());
-    return [{ kind: "events", watchers: [watcherNumber], revision, next: watcher.next, events: encodedEvents }];
+    return [
+      { kind: "events", watchers: [watcherNumber], revision, next: watcher.next, events: encodedEvents },
+    ];
   }
 
   /**

@@ -47,7 +47,8 @@ export function normalizeEtcdctlArgs(
   const [commandName, subcommandName] = normalized.slice(leadingFlagArgCount);
   if (leadingFlagArgCount === 0 || commandName === undefined) return [...normalized, ...argsFromDoubleDash];
   const commandNamesEnd =
-    leadingFlagArgCount + (COMMAND_GROUPS.has(commandName) && subcommandName?.startsWith("-") === false ? 2 : 1);
+    leadingFlagArgCount +
+    (COMMAND_GROUPS.has(commandName) && subcommandName?.startsWith("-") === false ? 2 : 1);
   return [
     ...normalized.slice(leadingFlagArgCount, commandNamesEnd),
     ...normalized.slice(0, leadingFlagArgCount),

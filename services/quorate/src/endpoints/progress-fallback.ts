@@ -25,7 +25,11 @@ export const UNFILTERED_WATCH_ADVICE =
   "Unless the server reports etcd 3.4.31, 3.5.13 or later, reading the history needs a user who may read all keys";
 
 const STATUS_TIMEOUT_MS = 5000;
-/** The gRPC status codes which mean that the Status call got no real response, so the server's version is unknown. Any other error means that the server refused the call. Such a server can't be an old etcd release, because old releases give their status to everybody. */
+/**
+ * The gRPC status codes which mean that the Status call got no real response, so the server's version is
+ * unknown. Any other error means that the server refused the call. Such a server can't be an old etcd
+ * release, because old releases give their status to everybody.
+ */
 const NO_RESPONSE_CODES: ReadonlySet<number> = new Set([
   GrpcCode.CANCELLED,
   GrpcCode.DEADLINE_EXCEEDED,
@@ -54,7 +58,10 @@ export async function hasReliableProgress(
   return minor > 5 || (minor === 5 && patch >= 13) || (minor === 4 && patch >= 31);
 }
 
-/** True if the server would have sent this event to a watcher with the given key range and the given `noPut` and `noDelete` filters. */
+/**
+ * True if the server would have sent this event to a watcher with the given key range and the given `noPut`
+ * and `noDelete` filters.
+ */
 export function isSelectedBy(
   { range: { key: start, rangeEnd: end }, noPut, noDelete }: EventSelection,
   { type, kv }: mvccpb.Event.$Properties,

@@ -81,7 +81,10 @@ async function runPerfCheck(
       `prefix "${flags.prefix}" has keys. Delete them, or give another --prefix.`,
       ToolExit.INVALID_INPUT,
     );
-  const lines = perfResultLines(await runWriteLoad(client, loadProfile, flags.prefix, signal), loadProfile.writesPerSecond);
+  const lines = perfResultLines(
+    await runWriteLoad(client, loadProfile, flags.prefix, signal),
+    loadProfile.writesPerSecond,
+  );
   const { revision } = await withRetries((options) => client.deleteRange(range, options));
   if (signal.aborted) throw new CommandError("The check was interrupted. Its keys are deleted.");
   if (flags.autoCompact === true) await client.compact(revision);

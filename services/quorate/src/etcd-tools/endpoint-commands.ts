@@ -74,7 +74,9 @@ function perMemberCommand(name: string): Command {
 async function printHealth(flags: MemberFlags): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
   const endpointAccess = await resolveMemberEndpoints(flags);
-  const results = await Promise.all(endpointAccess.addresses.map((address) => checkHealth(address, endpointAccess)));
+  const results = await Promise.all(
+    endpointAccess.addresses.map((address) => checkHealth(address, endpointAccess)),
+  );
   if (format !== "simple") process.stdout.write(renderHealth(results, format));
   else
     for (const health of results)

@@ -46,7 +46,11 @@ export function addEtcdctlFlags(command: Command): void {
     );
 }
 
-/** Sets `--endpoints` from the environment, from DNS discovery, or to etcdctl's default. The `etcdctl` stand-in shares some commands with `quorate`. Without `--endpoints`, those commands would look for a NATS broker. */
+/**
+ * Sets `--endpoints` from the environment, from DNS discovery, or to etcdctl's default. The `etcdctl`
+ * stand-in shares some commands with `quorate`. Without `--endpoints`, those commands would look for a NATS
+ * broker.
+ */
 export async function resolveEndpointsFlag(command: Command): Promise<void> {
   const flags = command.opts<OutputFlags & DiscoveryFlags>();
   if (flags.natsUrl !== undefined) return;

@@ -60,7 +60,9 @@ export function sizeText(bytes: number): string {
   const tenthsOfUnit = Math.round((bytes / 1000 ** unitExponent) * 10);
   // Go rounds half to even, so 10.5 becomes 10.
   const amount =
-    tenthsOfUnit < 100 ? (tenthsOfUnit / 10).toFixed(1) : Math.round((tenthsOfUnit - (tenthsOfUnit % 20 === 5 ? 1 : 0)) / 10);
+    tenthsOfUnit < 100
+      ? (tenthsOfUnit / 10).toFixed(1)
+      : Math.round((tenthsOfUnit - (tenthsOfUnit % 20 === 5 ? 1 : 0)) / 10);
   return `${amount} ${["B", "kB", "MB", "GB", "TB", "PB"][unitExponent]!}`;
 }
 
@@ -127,9 +129,11 @@ function renderMembersInHex(
 }
 
 /**
- * Formats the result of `member add` as etcdctl does. Start scripts evaluate these lines in a shell, so any advice goes to standard error.
+ * Formats the result of `member add` as etcdctl does. Start scripts evaluate these lines in a shell, so any
+ * advice goes to standard error.
  *
- * If the cluster consists of standalone raft-nodes, Quorate's own format is used instead, because a raft-node doesn't read etcd's variables.
+ * If the cluster consists of standalone raft-nodes, Quorate's own format is used instead, because a raft-node
+ * doesn't read etcd's variables.
  */
 export function renderEtcdctlAddition(
   memberName: string,

@@ -44,7 +44,8 @@ const RETRY_DELAY_MS = 500;
 
 export function makeMirrorCommand(): Command {
   const noDestPrefixOption = new Option("--no-dest-prefix", "remove --prefix from the keys");
-  noDestPrefixOption.negate = false; // `--no-dest-prefix` is a separate switch, not the negation of `--dest-prefix`
+  // `--no-dest-prefix` is a separate switch, not the negation of `--dest-prefix`.
+  noDestPrefixOption.negate = false;
   return new Command("make-mirror")
     .description("copy keys to another cluster, and then each change; without leases and revisions")
     .argument("<destination>", "client address of the other cluster")

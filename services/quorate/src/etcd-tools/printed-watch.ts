@@ -34,7 +34,10 @@ export class PrintedWatch implements Disposable {
   readonly failure: Promise<never>;
   readonly #stream: WatchResponses;
   readonly #watchers = new Map<number, Watcher>();
-  /** The watchers whose creation the server hasn't confirmed yet. A progress request is held back until all watchers are confirmed, because the request would overtake their creation. */
+  /**
+   * The watchers whose creation the server hasn't confirmed yet. A progress request is held back until all
+   * watchers are confirmed, because the request would overtake their creation.
+   */
   readonly #unconfirmedWatchers = new Set<number>();
   #isProgressRequestPending = false;
 

@@ -12,7 +12,9 @@ import {
   type EndpointSettings,
 } from "../endpoints/endpoint-settings";
 
-/** Everything that is needed to call the members at `--endpoints`: addresses, TLS settings, timeout and login. */
+/**
+ * Everything that is needed to call the members at `--endpoints`: addresses, TLS settings, timeout and login.
+ */
 export interface EndpointAccess extends EndpointSettings {
   readonly timeoutMs: number;
   readonly credentials: Credentials | undefined;

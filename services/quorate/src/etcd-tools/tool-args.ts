@@ -3,7 +3,11 @@ import type { Command, Option } from "commander";
 import { normalizeEtcdctlArgs } from "../endpoints/etcdctl-args";
 import { leafCommands } from "./etcdctl-flags";
 
-/** Rearranges a command line for the parser. etcd's tools accept any flag in any position, so the command names are moved to the front. Abbreviated names are expanded. For example, `--data-dir D snap restore F` becomes `snapshot restore --data-dir D F`. */
+/**
+ * Rearranges a command line for the parser. etcd's tools accept any flag in any position, so the command
+ * names are moved to the front. Abbreviated names are expanded. For example, `--data-dir D snap restore F`
+ * becomes `snapshot restore --data-dir D F`.
+ */
 export function normalizeToolArgs(argv: readonly string[], program: Command): string[] {
   const commandNames: string[] = [];
   const flags: string[] = [];

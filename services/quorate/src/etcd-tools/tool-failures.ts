@@ -7,7 +7,9 @@ import { CommandError, ToolExit, UsageError } from "../terminal/command-error";
 
 /** The error codes of the parser (commander) for too few or too many arguments. */
 const ARGUMENT_ERROR_CODES = ["commander.missingArgument", "commander.excessArguments"];
-/** The commands for which etcdctl exits with the code of a connection error even after an ordinary failure. */
+/**
+ * The commands for which etcdctl exits with the code of a connection error even after an ordinary failure.
+ */
 const CONNECTION_ERROR_COMMANDS = ["lease timetolive", "lease list", "lease keep-alive"];
 
 /**
@@ -27,7 +29,8 @@ export function parserExitCode(code: string): number {
  * @param command The command that has failed.
  */
 export function toolExitCode(error: Error, command: Command | undefined): number {
-  // etcdctl's `compact` exits with the general failure code after an invalid argument. No other command does that.
+  // etcdctl's `compact` exits with the general failure code after an invalid argument. No other command does
+  // that.
   if (error instanceof UsageError)
     return command?.name() === "compact" ? ToolExit.FAILED : error.toolExitCode;
   const failure = underlyingFailure(error);

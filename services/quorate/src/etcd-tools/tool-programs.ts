@@ -76,7 +76,8 @@ export function toolProgram(name: EtcdTool, argv: readonly string[]): Command {
 }
 
 function clusterCommands(argv: readonly string[]): Command[] {
-  // The `memberGroup` command of `quorate` isn't reused here, because without a subcommand it starts a member.
+  // The `memberGroup` command of `quorate` isn't reused here, because without a subcommand it starts a
+  // member.
   const memberGroup = new Command("member").description("list, add, remove, promote and update members");
   for (const command of [
     memberListCommand("list", etcdctlMemberRenderer),

@@ -21,7 +21,10 @@ const MEMBER_SCHEMA = z.object({
 const CLUSTER_PLAN_SCHEMA = z.object({
   cluster: z.string(),
   members: z.array(MEMBER_SCHEMA).readonly(),
-  /** Initial members that were decommissioned. They stay in the `--initial-cluster` of the other members. Otherwise the remaining members, a smaller set, could bootstrap an empty cluster. */
+  /**
+   * Initial members that were decommissioned. They stay in the `--initial-cluster` of the other members.
+   * Otherwise the remaining members, a smaller set, could bootstrap an empty cluster.
+   */
   forgotten: z.array(MEMBER_SCHEMA).readonly().default([]),
   /** The address of the cluster's witness, if it has one. */
   witness: z.string().optional(),
@@ -30,7 +33,10 @@ const CLUSTER_PLAN_SCHEMA = z.object({
    * the witness, so the members must still be able to write there.
    */
   formerWitnesses: z.array(z.string()).readonly().default([]),
-  /** Where the backups are stored. The field is missing if version 0.4.0 wrote the plan and the backups are kept on the members' own disks. */
+  /**
+   * Where the backups are stored. The field is missing if version 0.4.0 wrote the plan and the backups are
+   * kept on the members' own disks.
+   */
   backupTarget: z.string().optional(),
 });
 

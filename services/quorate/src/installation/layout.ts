@@ -22,9 +22,14 @@ export const SECRET_FILE_NAMES = {
  */
 export const LOCAL_BACKUPS_DIRECTORY = "/var/lib/quorate-backups";
 export const DATA_DIRECTORY = "/var/lib/quorate/member";
-/** The possible names of the member's systemd unit. The release archive uses "quorate-member", and the Debian package uses "quorate". */
+/**
+ * The possible names of the member's systemd unit. The release archive uses "quorate-member", and the Debian
+ * package uses "quorate".
+ */
 export const MEMBER_UNITS = ["quorate-member", "quorate"] as const;
-/** The file with the settings that `quorate restore` needs in addition to the settings in the systemd units. */
+/**
+ * The file with the settings that `quorate restore` needs in addition to the settings in the systemd units.
+ */
 export const RESTORE_SETTINGS_FILE = "restore.env";
 
 export function systemdDropInPath(unit: string): string {

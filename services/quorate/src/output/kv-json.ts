@@ -9,7 +9,8 @@ import type {
 } from "@quorate/client";
 import { withoutZeros, type Json, type JsonObject } from "./output-format";
 
-// The functions in this file produce the same JSON as `etcdctl -w json`: the messages of etcd's API, without zero values, and with bytes in base64.
+// The functions in this file produce the same JSON as `etcdctl -w json`: the messages of etcd's API, without
+// zero values, and with bytes in base64.
 
 export function rangeJson(result: RangeResult): JsonObject {
   const { keyValues, more, count } = result;

@@ -21,7 +21,13 @@ export function renderGrant(
   header: ResponseHeader,
 ): Uint8Array {
   if (format === "json") return jsonLine({ ...headerJson(header), ID: id, TTL: ttlSeconds, Error: "" });
-  return renderTtl(id, ttlSeconds, format, `lease ${formatLeaseId(id)} granted with TTL(${ttlSeconds}s)`, header);
+  return renderTtl(
+    id,
+    ttlSeconds,
+    format,
+    `lease ${formatLeaseId(id)} granted with TTL(${ttlSeconds}s)`,
+    header,
+  );
 }
 
 /** Formats a lease renewal. A lease that had already expired has a TTL of 0. */

@@ -118,7 +118,10 @@ function fieldText(value: Field[1]): string {
   return typeof value === "string" || value instanceof Uint8Array ? goQuoted(value) : String(value);
 }
 
-/** Renders the result of a command that etcdctl doesn't have. The simple format prints `simpleFormatText`, and the other formats print `counts`. */
+/**
+ * Renders the result of a command that etcdctl doesn't have. The simple format prints `simpleFormatText`, and
+ * the other formats print `counts`.
+ */
 export function renderCounts(
   simpleFormatText: string,
   counts: Readonly<Record<string, number>>,

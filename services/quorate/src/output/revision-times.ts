@@ -5,7 +5,10 @@ export function timeCell(time: RevisionTime | undefined): string {
   return time === undefined ? "" : revisionTimeText(time);
 }
 
-/** Returns the JSON field with the earliest and latest time at which a revision can have been written. Empty if the time is unknown. */
+/**
+ * Returns the JSON field with the earliest and latest time at which a revision can have been written. Empty
+ * if the time is unknown.
+ */
 export function timeJson(time: RevisionTime | undefined): { time?: { earliest: string; latest: string } } {
   if (time === undefined) return {};
   return {
@@ -13,7 +16,10 @@ export function timeJson(time: RevisionTime | undefined): { time?: { earliest: s
   };
 }
 
-/** Describes the period in which the given changes of keys were made. Returns `undefined` if the time of any change is unknown. */
+/**
+ * Describes the period in which the given changes of keys were made. Returns `undefined` if the time of any
+ * change is unknown.
+ */
 export function periodText(changes: readonly { readonly time?: RevisionTime }[]): string | undefined {
   const times = changes.flatMap(({ time }) => time ?? []);
   if (times.length === 0 || times.length < changes.length) return undefined;

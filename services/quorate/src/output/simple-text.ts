@@ -87,7 +87,10 @@ const escapeForTerminal: KeyValueEscaper = ({ keyText, text }) => ({
 });
 
 /** Escapes all bytes as `etcdctl --hex` prints them: `\x61\x62`. */
-const escapeAsHex: KeyValueEscaper = ({ key, value }) => ({ key: toHexEscapes(key), value: toHexEscapes(value) });
+const escapeAsHex: KeyValueEscaper = ({ key, value }) => ({
+  key: toHexEscapes(key),
+  value: toHexEscapes(value),
+});
 
 function toHexEscapes(bytes: Uint8Array): string {
   return bytes.toHex().replace(/../g, "\\x$&");

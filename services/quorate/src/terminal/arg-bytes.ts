@@ -47,7 +47,8 @@ export function argToBytes(arg: string): Uint8Array {
  * Returns the arguments of this process with their original bytes. In `process.argv`, Node has replaced bytes
  * that aren't valid UTF-8 with U+FFFD.
  *
- * @throws {CommandError} An argument contains U+FFFD, and the operating system doesn't provide the original bytes.
+ * @throws {CommandError} An argument contains U+FFFD, and the operating system doesn't provide the original
+ *   bytes.
  */
 export function originalArgs(
   decodedArgs: readonly string[] = process.argv.slice(2),

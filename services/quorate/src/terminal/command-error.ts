@@ -21,7 +21,10 @@ export class CommandError extends Error {
   }
 }
 
-/** A `CommandError` whose message is an error that the cluster has returned. When the error is printed, advice on that cluster error follows the message. */
+/**
+ * A `CommandError` whose message is an error that the cluster has returned. When the error is printed, advice
+ * on that cluster error follows the message.
+ */
 export class RelayedError extends CommandError {}
 
 /** The exit codes of etcdctl and etcdutl. */

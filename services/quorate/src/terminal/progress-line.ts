@@ -2,7 +2,9 @@ import { durationText } from "@quorate/inspection";
 
 type ProgressStream = Pick<NodeJS.WriteStream, "isTTY" | "write">;
 
-/** The minimum time between two progress updates on a terminal, where each update overwrites the same line. */
+/**
+ * The minimum time between two progress updates on a terminal, where each update overwrites the same line.
+ */
 const TERMINAL_INTERVAL_MS = 200;
 /** The minimum time between two progress updates in a log, where each update adds a line. */
 const LOG_INTERVAL_MS = 10_000;

@@ -6,7 +6,9 @@ describe("parseWholeNumber", () => {
   });
 
   it.each(["", " ", "-1", "1.5", "x", "9007199254740993"])("refuses %j", (text) => {
-    expect(() => parseWholeNumber("--rev", text)).toThrow(`--rev "${text}" is not a whole number of at least 0.`);
+    expect(() => parseWholeNumber("--rev", text)).toThrow(
+      `--rev "${text}" is not a whole number of at least 0.`,
+    );
   });
 
   it("takes a negative number if the caller allows it", () => {

@@ -37,7 +37,9 @@ export interface ApplierOptions extends ReadExecutorOptions, PartEncoderOptions,
   readonly memberId: MemberId;
   /** The step size and pauses of background work, such as physical compaction and hashes. */
   readonly background: BackgroundWorkOptions;
-  /** The applied state is synced to disk after this many entries. The Raft log may then drop these entries. */
+  /**
+   * The applied state is synced to disk after this many entries. The Raft log may then drop these entries.
+   */
   readonly syncEntries: number;
   /** The applied state is also synced to disk after this many bytes of entries. */
   readonly syncBytes: number;
@@ -46,9 +48,15 @@ export interface ApplierOptions extends ReadExecutorOptions, PartEncoderOptions,
    * `undefined` turns the scrub off.
    */
   readonly scrubIntervalMs?: number | undefined;
-  /** The index of a log entry that fails to apply, if an operator has decided to skip its failing requests. See {@link EntryApplierOptions.voidEntry}. */
+  /**
+   * The index of a log entry that fails to apply, if an operator has decided to skip its failing requests.
+   * See {@link EntryApplierOptions.voidEntry}.
+   */
   readonly voidEntry?: number | undefined;
-  /** Entries up to this index may have been applied already, although the state lacks them: a power loss can undo the state's last writes. */
+  /**
+   * Entries up to this index may have been applied already, although the state lacks them: a power loss can
+   * undo the state's last writes.
+   */
   readonly mayHaveAppliedUpTo: number;
 }
 
@@ -65,7 +73,10 @@ export interface ApplierDependencies {
   readonly background: BackgroundPace;
   /** Collects this thread's metrics. Default: meters that nobody reads. */
   readonly meters?: ThreadMeters;
-  /** Called between the writes of a long apply, so that garbage can be collected. See `EntryApplierDependencies`. */
+  /**
+   * Called between the writes of a long apply, so that garbage can be collected. See
+   * `EntryApplierDependencies`.
+   */
   readonly written?: () => void;
   /** The memory that is available for the cache of key-values. See `CacheSizerDependencies`. */
   readonly cacheHeadroom?: CacheHeadroom | undefined;
@@ -94,7 +105,9 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   readonly #partEncoder: PartEncoder;
   #pendingApplies: ApplyMessage[] = [];
   #pendingReads: ReadMessage[] = [];
-  /** Encodes the events of applied batches for the watch fan-outs, and answers their requests for past events. */
+  /**
+   * Encodes the events of applied batches for the watch fan-outs, and answers their requests for past events.
+   */
   readonly #watchFeed: FeedSource;
   /** Tracks the old revisions that the watch fan-outs still need, so that compaction keeps them. */
   readonly #retainedHistory: RetainedHistory;
@@ -238,7 +251,10 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     this.#serveHistoryRequest();
   }
 
-  /** Called after a snapshot has replaced the state. Opening the new state may have taken long, so the waiting messages are handled in a new event loop turn. */
+  /**
+   * Called after a snapshot has replaced the state. Opening the new state may have taken long, so the waiting
+   * messages are handled in a new event loop turn.
+   */
   #onSnapshotInstalled(): void {
     this.#entryApplier.stateReplaced();
     this.#retainedHistory.clear();

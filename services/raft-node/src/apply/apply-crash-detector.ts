@@ -14,7 +14,11 @@ export interface ApplyCrashDetector {
    * Entries are then applied one at a time, to find the entry at fault.
    */
   readonly isSingleStepping: boolean;
-  /** Records that the entry at `index` is about to be applied. Returns true if this entry has already crashed the process too often. Must be called before each entry while entries are applied one at a time (`isSingleStepping`). */
+  /**
+   * Records that the entry at `index` is about to be applied. Returns true if this entry has already crashed
+   * the process too often. Must be called before each entry while entries are applied one at a time
+   * (`isSingleStepping`).
+   */
   recordAttemptAndCheckCrashLoop(index: number): boolean;
   /**
    * Records that the entry of the last `recordAttemptAndCheckCrashLoop` call has failed without crashing the
@@ -40,7 +44,10 @@ const CRASH_RECORD = z.object({
   applied: z.int(),
   /** The number of consecutive process starts at the applied index `applied`. */
   starts: z.int(),
-  /** `trying` is the index of the last entry that was tried while entries were applied one at a time. -1 means none. */
+  /**
+   * `trying` is the index of the last entry that was tried while entries were applied one at a time. -1 means
+   * none.
+   */
   trying: z.int(),
   /** How often the process has already crashed at the entry with the index `trying`. */
   deaths: z.int(),

@@ -46,7 +46,10 @@ export interface BackgroundWorkDependencies {
    * The old revisions that watch fan-outs still need, which compaction must not delete yet. Default: none.
    */
   readonly retainedHistory?: Pick<RetainedHistory, "compactRevision">;
-  /** Large responses are sent in parts. `neededRevision` is the oldest revision that an unfinished response still reads. Default: there are no such responses. */
+  /**
+   * Large responses are sent in parts. `neededRevision` is the oldest revision that an unfinished response
+   * still reads. Default: there are no such responses.
+   */
   readonly responses?: { readonly neededRevision: number };
   readonly reports: ActorRef<CompactionReport | MaintenanceReport | ResponseFailedReport>;
   readonly clock: Clock;
@@ -69,7 +72,9 @@ interface HashJob {
   readonly deadline: number;
 }
 
-/** The hash that is being computed, the request that asked for it, and the function that encodes the result. */
+/**
+ * The hash that is being computed, the request that asked for it, and the function that encodes the result.
+ */
 interface RunningHash {
   readonly hasher: IncrementalHash;
   readonly job: HashJob;
@@ -86,7 +91,9 @@ interface CompactionWaiter {
 }
 
 /**
- * Work that the applier does in small steps beside its main work: physical compaction, hashes, and counting keys and their sizes. Between two steps, the applier applies entries and answers reads. So entries and reads wait for one step at most. Compaction and hashes take turns, at the pace of {@link BackgroundPace}.
+ * Work that the applier does in small steps beside its main work: physical compaction, hashes, and counting
+ * keys and their sizes. Between two steps, the applier applies entries and answers reads. So entries and
+ * reads wait for one step at most. Compaction and hashes take turns, at the pace of {@link BackgroundPace}.
  *
  * After a restart an interrupted compaction goes on. Interrupted hashes are lost.
  */
@@ -193,7 +200,11 @@ export class BackgroundWork {
     }
   }
 
-  /** Counts the jobs of each work queue. The request is refused until the background scan has counted all keys. Before that, the list of queue names is incomplete, and counting a queue's jobs could require reading any number of keys. */
+  /**
+   * Counts the jobs of each work queue. The request is refused until the background scan has counted all
+   * keys. Before that, the list of queue names is incomplete, and counting a queue's jobs could require
+   * reading any number of keys.
+   */
   #countQueues(message: MaintenanceMessage): void {
     const { state, reports } = this.dependencies;
     if (this.#isPaused || state.stateMachine.keyCount === undefined || state.stateMachine.isUnfinished)
@@ -234,7 +245,9 @@ export class BackgroundWork {
       this.#scheduleStep(this.dependencies.background.reserveBulkPauseMs());
     else if (this.#isHashing || !this.#usageQueries.isIdle) this.#scheduleStep();
     else if (this.#isCompacting)
-      this.#scheduleStep(Math.max(this.#compactionWaitMs() ?? 0, this.#isCompactionBlocked ? stepPauseMs : 0));
+      this.#scheduleStep(
+        Math.max(this.#compactionWaitMs() ?? 0, this.#isCompactionBlocked ? stepPauseMs : 0),
+      );
   }
 
   get #isHashing(): boolean {
@@ -274,7 +287,8 @@ export class BackgroundWork {
     } catch (error) {
       reportResponseFailure(this.dependencies.reports, "a step of compaction", error);
       this.#isCompacting = false;
-      this.dependencies.state.reload(); // the failed step has changed counters in memory but not in the store, so read them again
+      // The failed step has changed counters in memory but not in the store, so read them again.
+      this.dependencies.state.reload();
     }
   }
 

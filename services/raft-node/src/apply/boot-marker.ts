@@ -5,7 +5,10 @@ import * as z from "zod";
 import { BOOT_FILE } from "@quorate/member-directory";
 import { bootId } from "../disk/boot-id";
 
-/** The format of the boot marker file. `boot` is the id of the machine's boot during which the file was written. */
+/**
+ * The format of the boot marker file. `boot` is the id of the machine's boot during which the file was
+ * written.
+ */
 const BOOT_JSON = { format: 1, schema: z.object({ boot: z.string(), mayHaveAppliedUpTo: z.int() }) };
 
 /**

@@ -3,7 +3,10 @@ import type { CacheBudget } from "@quorate/memory";
 import type { StateMachine } from "@quorate/state-machine";
 import type { BackgroundPace } from "../disk/background-pace";
 
-/** The memory that the process has for the cache of key-values. `bytesMin` is the size that the cache may always have. `freeBytes` is how much memory must stay free for the cache to grow. */
+/**
+ * The memory that the process has for the cache of key-values. `bytesMin` is the size that the cache may
+ * always have. `freeBytes` is how much memory must stay free for the cache to grow.
+ */
 export interface CacheHeadroom extends Pick<CacheBudget, "bytesMin" | "freeBytes"> {
   /**
    * How many more bytes the process may allocate before it is short of memory. Negative if it is short
@@ -67,7 +70,11 @@ export class CacheSizer {
     });
   }
 
-  /** Sets the cache's limit from the headroom: the bytes that the process may still allocate before it is short of memory. While the headroom is between 0 and `freeBytes`, the limit doesn't change. Otherwise short-lived garbage would make the cache evict and reload rows. */
+  /**
+   * Sets the cache's limit from the headroom: the bytes that the process may still allocate before it is
+   * short of memory. While the headroom is between 0 and `freeBytes`, the limit doesn't change. Otherwise
+   * short-lived garbage would make the cache evict and reload rows.
+   */
   #setLimit({ bytesMin, freeBytes, headroomBytes }: CacheHeadroom): void {
     const { cache } = this.dependencies.state.stateMachine;
     if (cache !== this.#limitedCache) cache.limit = bytesMin;

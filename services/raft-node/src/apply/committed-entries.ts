@@ -14,8 +14,14 @@ export function decodeCommittedEntry(entry: Entry): CommittedEntry {
   return { index: entry.index, term: entry.term, commands: decodeCommands(entry) };
 }
 
-/** Returns a copy of the entry in which some requests are replaced by no-ops (voided). `voidedPositions` holds their indexes in `entry.commands`. */
-export function withVoidedRequests(entry: CommittedEntry, voidedPositions: ReadonlySet<number>): CommittedEntry {
+/**
+ * Returns a copy of the entry in which some requests are replaced by no-ops (voided). `voidedPositions` holds
+ * their indexes in `entry.commands`.
+ */
+export function withVoidedRequests(
+  entry: CommittedEntry,
+  voidedPositions: ReadonlySet<number>,
+): CommittedEntry {
   if (voidedPositions.size === 0) return entry;
   const { index, commands } = entry;
   return {

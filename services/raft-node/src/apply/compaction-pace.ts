@@ -11,7 +11,10 @@ import type { StoreCondition } from "@quorate/state-machine";
 export interface CompactionPaceOptions {
   /** The storage quota in bytes. `Infinity` means no quota. */
   readonly quotaBytes: number;
-  /** A number from 0 to 1 that differs between members. This member delays the start of a compaction by this fraction of `START_SPREAD_MS`. */
+  /**
+   * A number from 0 to 1 that differs between members. This member delays the start of a compaction by this
+   * fraction of `START_SPREAD_MS`.
+   */
   readonly phase: number;
 }
 
@@ -45,7 +48,10 @@ export class CompactionPace {
     this.#lastAppliedAt = now;
   }
 
-  /** Starts the pacing of a new compaction. If an earlier compaction is still unfinished, this method isn't called, and the new compaction continues on the earlier schedule. */
+  /**
+   * Starts the pacing of a new compaction. If an earlier compaction is still unfinished, this method isn't
+   * called, and the new compaction continues on the earlier schedule.
+   */
   startPacing(now: number): void {
     this.#compactionStartedAt = now;
     this.#nextStepAt = now + this.options.phase * START_SPREAD_MS;
@@ -64,7 +70,10 @@ export class CompactionPace {
       storedBytes > FULL_SPEED_QUOTA_FRACTION * this.options.quotaBytes ||
       alarms.length > 0 ||
       reliefRevision !== undefined;
-    const fullSpeedAt = Math.min(this.#compactionStartedAt + THROTTLED_DURATION_MS_MAX, this.#lastAppliedAt + IDLE_MS);
+    const fullSpeedAt = Math.min(
+      this.#compactionStartedAt + THROTTLED_DURATION_MS_MAX,
+      this.#lastAppliedAt + IDLE_MS,
+    );
     if (needsSpace || now >= fullSpeedAt) return undefined;
     return Math.max(0, Math.min(this.#nextStepAt, fullSpeedAt) - now);
   }

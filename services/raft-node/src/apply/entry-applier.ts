@@ -57,15 +57,25 @@ export interface AppliedEntries {
 
 /** The memory limits for applying entries. See `MemoryBudget`. Default: no limits. */
 export interface ApplyMemoryLimits {
-  /** How many bytes of changes are collected before they are written. An entry with more changes is written in several steps. */
+  /**
+   * How many bytes of changes are collected before they are written. An entry with more changes is written in
+   * several steps.
+   */
   readonly applyStepBytes?: number;
-  /** How many bytes of key-values are read for the responses of one batch. Further key-values are read while their response is being sent. */
+  /**
+   * How many bytes of key-values are read for the responses of one batch. Further key-values are read while
+   * their response is being sent.
+   */
   readonly applyResponseBytes?: number;
 }
 
 export interface EntryApplierOptions extends ApplyMemoryLimits {
   readonly memberId: MemberId;
-  /** The index of a failing entry whose requests an operator has decided to void (skip on all members). Normally every member must first report that it can't apply the entry. The operator's decision replaces the reports of members that are down. */
+  /**
+   * The index of a failing entry whose requests an operator has decided to void (skip on all members).
+   * Normally every member must first report that it can't apply the entry. The operator's decision replaces
+   * the reports of members that are down.
+   */
   readonly voidEntry?: number | undefined;
   /**
    * Entries up to this index may have been applied already, although the state lacks them: a power loss can
@@ -92,7 +102,10 @@ export interface EntryApplierDependencies {
   readonly written?: () => void;
 }
 
-/** The decision in the Raft log about an entry that fails to apply: which of the entry's requests all members skip. */
+/**
+ * The decision in the Raft log about an entry that fails to apply: which of the entry's requests all members
+ * skip.
+ */
 interface VoidDecision {
   /** The log index of the failing entry. */
   readonly index: number;
@@ -126,7 +139,10 @@ export class EntryApplier {
   #holdMarker: HoldMarker | undefined;
   /** The failed entry at which this member has stopped applying. `undefined` while it applies normally. */
   #heldEntry: HeldEntry | undefined;
-  /** The decision on which failing requests of the next entry all members skip. `undefined` until the members' failure reports in the Raft log have decided that. */
+  /**
+   * The decision on which failing requests of the next entry all members skip. `undefined` until the members'
+   * failure reports in the Raft log have decided that.
+   */
   #voidDecision: VoidDecision | undefined;
 
   constructor(
@@ -206,7 +222,10 @@ export class EntryApplier {
       this.dependencies.reports.tell({ kind: "apply-retried", index, why: batchError.message });
   }
 
-  /** Returns an error for an entry that has crashed the process several times. Such an entry is tried again only after some of its requests were voided (replaced by no-ops on all members). */
+  /**
+   * Returns an error for an entry that has crashed the process several times. Such an entry is tried again
+   * only after some of its requests were voided (replaced by no-ops on all members).
+   */
   #checkCrashLoop(message: ApplyMessage): CrashingEntryError | undefined {
     const { crashDetector } = this.dependencies;
     const { index, commands } = this.#decodeEntry(message.entries[0]!);
@@ -380,14 +399,21 @@ class CrashingEntryError extends Error {
   }
 }
 
-/** Returns the requests that make the entry fail, as indexes into `entry.commands`. If the entry crashes the process, all its requests are blamed, because searching for the faulty request would crash this process too. */
+/**
+ * Returns the requests that make the entry fail, as indexes into `entry.commands`. If the entry crashes the
+ * process, all its requests are blamed, because searching for the faulty request would crash this process
+ * too.
+ */
 function positionsToBlame(state: AppliedState, entry: CommittedEntry, error: Error): readonly number[] {
   return error instanceof CrashingEntryError
     ? entry.commands.map((_, position) => position)
     : findFailingRequests(state, entry);
 }
 
-/** Splits the messages into two lists. The first list holds the first `count` entries, and the second list holds the rest. */
+/**
+ * Splits the messages into two lists. The first list holds the first `count` entries, and the second list
+ * holds the rest.
+ */
 function splitAfter(messages: readonly ApplyMessage[], count: number): [ApplyMessage[], ApplyMessage[]] {
   let messageIndex = 0;
   let entriesLeft = count;

@@ -12,9 +12,11 @@ import type { FailingRequest } from "../messages/applier-messages";
 const FAILING_REQUESTS_MAX = 16;
 
 /**
- * Finds the failing requests of an entry, by dry runs that write nothing. The search starts at the first request, because a request may fail only because of an earlier request.
+ * Finds the failing requests of an entry, by dry runs that write nothing. The search starts at the first
+ * request, because a request may fail only because of an earlier request.
  *
- * @returns The indexes of the failing requests in `entry.commands`. All indexes if the entry succeeds only with all requests skipped.
+ * @returns The indexes of the failing requests in `entry.commands`. All indexes if the entry succeeds only
+ *   with all requests skipped.
  * @throws If the entry fails even with all requests skipped, so that no request is to blame.
  */
 export function findFailingRequests(state: AppliedState, entry: CommittedEntry): readonly number[] {
@@ -31,7 +33,10 @@ export function findFailingRequests(state: AppliedState, entry: CommittedEntry):
   return allPositions;
 }
 
-/** Finds the first failing request by binary search: each dry run applies only the entry's first requests. Returns the request's index in `entry.commands`, or `undefined` if the whole entry can be applied. */
+/**
+ * Finds the first failing request by binary search: each dry run applies only the entry's first requests.
+ * Returns the request's index in `entry.commands`, or `undefined` if the whole entry can be applied.
+ */
 function findFirstFailingPosition(state: AppliedState, entry: CommittedEntry): number | undefined {
   const firstRequestsFail = (requestCount: number): boolean => {
     try {

@@ -18,7 +18,10 @@ const KINDS_THAT_KEEP_VOTERS: readonly MembershipChange["kind"][] = ["publish", 
  */
 export class HeldEntry {
   readonly #failureReports: ApplyReports;
-  /** How many decisions to skip requests of this entry precede this member's failure report in the log. `undefined` until that report is read. */
+  /**
+   * How many decisions to skip requests of this entry precede this member's failure report in the log.
+   * `undefined` until that report is read.
+   */
   #decisionsBeforeReport: number | undefined;
   #lastIndexRead: number;
   #voterChangeCount = 0;
@@ -45,7 +48,10 @@ export class HeldEntry {
     return this.#decisionsBeforeReport !== undefined;
   }
 
-  /** The requests to skip when the entry is tried again, as indexes into its commands. `undefined` while the log has no decision. */
+  /**
+   * The requests to skip when the entry is tried again, as indexes into its commands. `undefined` while the
+   * log has no decision.
+   */
   get voidedPositions(): ReadonlySet<number> | undefined {
     if (this.#decisionsBeforeReport === undefined) return undefined;
     const withdrawsReport = this.report.failing.length === 0;

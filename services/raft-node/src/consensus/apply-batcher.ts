@@ -12,21 +12,25 @@ const UNDER_LOAD = { gapMs: 10, delayMs: 80 };
 const BUFFERED_BYTES_MAX = 256 * 1024;
 
 /**
- * Buffers committed entries, so that a follower applies them in batches. One batch of many entries costs far less than a batch for each, and on a follower nobody waits for the entries.
+ * Buffers committed entries, so that a follower applies them in batches. One batch of many entries costs far
+ * less than a batch for each, and on a follower nobody waits for the entries.
  *
  * Entries are not buffered in these cases:
  * - A watcher wants events.
  * - The entry is the first after a pause.
  * - A read already waits for the entry, which this member didn't yet know as committed when the read arrived.
  *
- * Any other message for the applier, such as a read, is sent after the buffered entries. So the read sees the same state as without this class.
+ * Any other message for the applier, such as a read, is sent after the buffered entries. So the read sees the
+ * same state as without this class.
  */
 export class ApplyBatcher implements ActorRef<ApplierMessage> {
   #bufferedEntries: Entry[] = [];
   #bufferedBytes = 0;
   #raftTerm = 0 as Term;
   #hasWatchers = false;
-  /** The highest log index that any request has waited for so far. Entries up to this index aren't buffered. */
+  /**
+   * The highest log index that any request has waited for so far. Entries up to this index aren't buffered.
+   */
   #awaitedIndex = 0;
   /** The flush timer. It runs as long as entries keep arriving. */
   #flushTimer: Timer | undefined;

@@ -24,7 +24,10 @@ export interface CommitNoticesOptions {
  */
 export class CommitNotices {
   readonly #delayedNotices: DelayedMessages;
-  /** For each follower, the index of the last configuration entry or empty entry that was sent to it. Commit notices are usually delayed, but the follower learns of that entry's commit at once. */
+  /**
+   * For each follower, the index of the last configuration entry or empty entry that was sent to it. Commit
+   * notices are usually delayed, but the follower learns of that entry's commit at once.
+   */
   readonly #urgentIndexes = new Map<MemberId, LogIndex>();
   #entriesLastSentAt: Instant = -Infinity;
   /** The recent average of the time between two appends with entries. */
@@ -62,7 +65,9 @@ export class CommitNotices {
   }
 
   #updateAverageGap(now: Instant): void {
-    // Commit notices are delayed only while the average gap between writes is short. One long pause raises the average enough to end the delaying. Each gap is capped, so that about a dozen frequent writes lower the average again.
+    // Commit notices are delayed only while the average gap between writes is short. One long pause raises
+    // the average enough to end the delaying. Each gap is capped, so that about a dozen frequent writes lower
+    // the average again.
     const gapMs = Math.min(now - this.#entriesLastSentAt, 4 * this.options.delayMs);
     this.#averageGapMs += (gapMs - this.#averageGapMs) / 8;
     this.#entriesLastSentAt = now;

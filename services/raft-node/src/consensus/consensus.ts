@@ -52,7 +52,11 @@ export interface ConsensusOptions {
   readonly clusterVersionMax: number;
   /** A random 32-bit number, chosen at each start of the process. */
   readonly bootNonce: number;
-  /** The cluster's lineage, from the member's `lifecycle.json`. It consists of a nonce, which tells apart clusters with the same id, and of the earlier clusters that this cluster replaces. The cluster id is left out, because the Raft log stores it. Default: no nonce and no earlier clusters. */
+  /**
+   * The cluster's lineage, from the member's `lifecycle.json`. It consists of a nonce, which tells apart
+   * clusters with the same id, and of the earlier clusters that this cluster replaces. The cluster id is left
+   * out, because the Raft log stores it. Default: no nonce and no earlier clusters.
+   */
   readonly lineage?: Omit<Lineage, "clusterId"> | undefined;
 }
 
@@ -87,7 +91,10 @@ export interface ConsensusDependencies
   readonly tracer: Tracer;
   /** The state that this member has read from its Raft log at startup. */
   readonly start: LogStart;
-  /** The newest entry that this member's log has lost, if any. The log must regain that entry before this member serves; see `start-up.ts`. */
+  /**
+   * The newest entry that this member's log has lost, if any. The log must regain that entry before this
+   * member serves; see `start-up.ts`.
+   */
   readonly repairUntil: EntryId | undefined;
   readonly leaderChanged: (leadership: LeadershipChange) => void;
   /** Called after each tick. */
@@ -96,7 +103,10 @@ export interface ConsensusDependencies
   readonly outdated: (why: string) => void;
 }
 
-/** The capacity of the Raft loop's mailbox, in messages. Proposals, reads and messages from peers all have their own limits, which together are far lower. So only a bug fills the mailbox. */
+/**
+ * The capacity of the Raft loop's mailbox, in messages. Proposals, reads and messages from peers all have
+ * their own limits, which together are far lower. So only a bug fills the mailbox.
+ */
 const MAILBOX_CAPACITY = 1_000_000;
 const MESSAGES_PER_TURN_MAX = 4096;
 /** While writes are frequent, the last commit may stay unknown to followers for this many milliseconds. */
@@ -217,7 +227,10 @@ export class Consensus implements ActorRef<RaftMessage> {
     this.#leaderLossDetector.started(this.dependencies.start.hardState.term);
   }
 
-  /** Passes the applied membership to the components that need it: the publisher of leader notices, and the link to the other members. */
+  /**
+   * Passes the applied membership to the components that need it: the publisher of leader notices, and the
+   * link to the other members.
+   */
   setMembership(membership: Membership): void {
     this.leaderNotices.setMembership(listMembers(membership));
     this.peers.setRemoved(membership.removed);
@@ -340,7 +353,10 @@ export class Consensus implements ActorRef<RaftMessage> {
   }
 }
 
-/** Returns the Raft configuration of the applied state. Before the cluster has committed a configuration, returns the bootstrap configuration instead. */
+/**
+ * Returns the Raft configuration of the applied state. Before the cluster has committed a configuration,
+ * returns the bootstrap configuration instead.
+ */
 export function initialConfiguration({
   membership,
   start,

@@ -36,7 +36,9 @@ export class DelayedMessages {
       if (isObsolete(envelope)) this.#delayedByReceiver.delete(to);
   }
 
-  /** Sends the delayed messages whose deadline is at or before `cutoff`. Without `cutoff`, sends all of them. */
+  /**
+   * Sends the delayed messages whose deadline is at or before `cutoff`. Without `cutoff`, sends all of them.
+   */
   sendDue(cutoff: Instant = Infinity): void {
     if (this.#delayedByReceiver.size === 0) return;
     const dueEnvelopes: Envelope[] = [];

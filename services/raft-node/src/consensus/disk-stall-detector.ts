@@ -43,9 +43,11 @@ export class DiskStallDetector {
   }
 
   /**
-   * Counts a tick, and checks whether the oldest unsynced write is stalled. A stall is reported only once per `stallTicks`, so that one leadership transfer ends before the next is tried.
+   * Counts a tick, and checks whether the oldest unsynced write is stalled. A stall is reported only once per
+   * `stallTicks`, so that one leadership transfer ends before the next is tried.
    *
-   * @returns The last log index of the stalled write, if any. Another member that has synced this index has a working disk, and may take over the leadership.
+   * @returns The last log index of the stalled write, if any. Another member that has synced this index has a
+   *   working disk, and may take over the leadership.
    */
   tick(): LogIndex | undefined {
     this.#currentTick += 1;

@@ -8,9 +8,15 @@ import {
 } from "@quorate/telemetry";
 import type { Headers } from "@quorate/transport";
 
-/** The NATS header that carries trace contexts with Raft appends. It holds a comma-separated `INDEX=TRACEPARENT` pair for each entry whose request is sampled for tracing. */
+/**
+ * The NATS header that carries trace contexts with Raft appends. It holds a comma-separated
+ * `INDEX=TRACEPARENT` pair for each entry whose request is sampled for tracing.
+ */
 const TRACES_HEADER = "Quorate-Traces";
-/** How many traced entries a member remembers. If a follower lags by more traced entries than this, the traces of those entries get no spans from that follower. */
+/**
+ * How many traced entries a member remembers. If a follower lags by more traced entries than this, the traces
+ * of those entries get no spans from that follower.
+ */
 const TRACED_ENTRIES_MAX = 1024;
 const TRACES_PER_HEADER_MAX = 32;
 
@@ -24,7 +30,9 @@ interface FollowerSpans {
 
 /** Continues the traces of sampled writes on the followers. It exists only while tracing is on. */
 export class EntryTraces {
-  /** The term and trace context of each traced entry that this member has appended as leader, by log index. */
+  /**
+   * The term and trace context of each traced entry that this member has appended as leader, by log index.
+   */
   readonly #proposedTraces = new Map<number, { readonly term: number; readonly context: TraceContext }>();
   /** The open spans of each traced entry that this member has received as follower, by log index. */
   readonly #followerSpans = new Map<number, FollowerSpans>();
@@ -63,7 +71,10 @@ export class EntryTraces {
     }
   }
 
-  /** Starts a span for each traced entry that is listed in the headers of a peer's message. A retransmitted entry gets no second span. */
+  /**
+   * Starts a span for each traced entry that is listed in the headers of a peer's message. A retransmitted
+   * entry gets no second span.
+   */
   received(headers: Headers | undefined): void {
     try {
       for (const pair of headers?.[TRACES_HEADER]?.split(",") ?? []) {

@@ -5,7 +5,10 @@ import { DelayedMessages, type PeerSender } from "./delayed-messages";
 
 export interface HeartbeatThrottleOptions {
   readonly memberId: MemberId;
-  /** A heartbeat goes first only to the quickest followers. If they haven't answered after this many milliseconds, it goes to the other followers as well. */
+  /**
+   * A heartbeat goes first only to the quickest followers. If they haven't answered after this many
+   * milliseconds, it goes to the other followers as well.
+   */
   readonly delayMs: number;
   /** Every member gets a heartbeat at least this often, in milliseconds. */
   readonly heartbeatMs: number;

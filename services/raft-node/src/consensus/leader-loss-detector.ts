@@ -20,13 +20,25 @@ interface CurrentLeader {
 
 /** A heartbeat counts as late after this many heartbeat intervals. */
 const LATE_AFTER_HEARTBEAT_INTERVALS = 1.5;
-/** After a leader is lost, the voters campaign one after another. The first voter waits this long, so that the other voters have noticed the loss too. */
+/**
+ * After a leader is lost, the voters campaign one after another. The first voter waits this long, so that the
+ * other voters have noticed the loss too.
+ */
 const FIRST_CAMPAIGN_DELAY_MS = 10;
 /** The time between the campaigns of two voters. It gives the earlier voter time to win. */
 const CAMPAIGN_SPACING_MS = 40;
-/** How many early campaigns (before the election timeout) each voter makes after a leader is lost. One attempt may not be enough: it may reach voters that have not noticed the loss yet, and perhaps only one voter's log is long enough to win. After the last attempt, the normal election timeout applies. */
+/**
+ * How many early campaigns (before the election timeout) each voter makes after a leader is lost. One attempt
+ * may not be enough: it may reach voters that have not noticed the loss yet, and perhaps only one voter's log
+ * is long enough to win. After the last attempt, the normal election timeout applies.
+ */
 const CAMPAIGNS_MAX = 5;
-/** The timing of the campaigns that a member makes right after its start, before the election timeout. `firstMs` is the first voter's delay, and `nextMs` is the time between two voters. Both are longer than after a leader loss, because the members start one after another, and a new leader's heartbeats need time to arrive. */
+/**
+ * The timing of the campaigns that a member makes right after its start, before the election timeout.
+ * `firstMs` is the first voter's delay, and `nextMs` is the time between two voters. Both are longer than
+ * after a leader loss, because the members start one after another, and a new leader's heartbeats need time
+ * to arrive.
+ */
 const STARTUP_CAMPAIGN_TIMING = { firstMs: 200, nextMs: 100, campaignsMax: 8 };
 
 /**
@@ -150,7 +162,12 @@ export class LeaderLossDetector {
     this.#lostLeaderTerm = term;
     this.#campaignTimer?.cancel();
     const retryIntervalMs = voterCount * CAMPAIGN_SPACING_MS;
-    this.#campaignAfter(FIRST_CAMPAIGN_DELAY_MS + rank * CAMPAIGN_SPACING_MS, retryIntervalMs, term, CAMPAIGNS_MAX);
+    this.#campaignAfter(
+      FIRST_CAMPAIGN_DELAY_MS + rank * CAMPAIGN_SPACING_MS,
+      retryIntervalMs,
+      term,
+      CAMPAIGNS_MAX,
+    );
   }
 
   /**

@@ -25,11 +25,18 @@ export interface LeaderNoticesDependencies {
   readonly subjects: Subjects;
   /** Returns how long the cluster may be without a leader before clients are told. */
   readonly leaderLostAfterMs: () => number;
-  /** Returns what this member knows about other clusters of the same name. The result is included in the leader notices, the messages that say which member leads. */
+  /**
+   * Returns what this member knows about other clusters of the same name. The result is included in the
+   * leader notices, the messages that say which member leads.
+   */
   readonly surroundings?: (() => PeerGossip & { readonly lineage?: Lineage }) | undefined;
 }
 
-/** Publishes leader notices: NATS messages that say which member leads. A notice is published on every change of the leadership, and whenever an empty message on the leader subject asks for one. A notice also holds the sender's name and client URLs, so that every member can list all members. */
+/**
+ * Publishes leader notices: NATS messages that say which member leads. A notice is published on every change
+ * of the leadership, and whenever an empty message on the leader subject asks for one. A notice also holds
+ * the sender's name and client URLs, so that every member can list all members.
+ */
 export class LeaderNotices {
   /** The names and URLs of the members, from their leader notices or from this member's configuration. */
   readonly #members = new Map<bigint, NodeMember>();
@@ -85,7 +92,9 @@ export class LeaderNotices {
     this.#publish(this.dependencies.subjects.leader);
   }
 
-  /** Sets the function that returns the store's free space. The leader includes the free space in its notices. */
+  /**
+   * Sets the function that returns the store's free space. The leader includes the free space in its notices.
+   */
   freeSpaceChanged(freeSpace: () => StoreCapacity): void {
     this.#getFreeSpace = freeSpace;
     if (this.#leadership.leader === this.options.self.id) this.republish();
@@ -134,7 +143,8 @@ export class LeaderNotices {
   }
 
   #receiveNotice(payload: Uint8Array): void {
-    // Any client may publish on the leader subject, so a notice may be malformed. Such a notice is ignored. At worst, one member's name and URLs are then missing from the member list.
+    // Any client may publish on the leader subject, so a notice may be malformed. Such a notice is ignored.
+    // At worst, one member's name and URLs are then missing from the member list.
     const { member, lineage } = tryDecode(decodeLeaderNotice, payload) ?? {};
     if (lineage !== undefined && !isSameCluster(lineage, this.options.lineage)) return;
     if (member !== undefined && this.#isMember(member.id)) this.#members.set(member.id, member);

@@ -73,7 +73,8 @@ export class MembershipChanges {
    *
    * - The list of initial members, in a new cluster. Members that join later read that entry, and apply all
    *   later changes to it.
-   * - The jump to a much higher revision, in a cluster that was restored or started with `--force-new-cluster`.
+   * - The jump to a much higher revision, in a cluster that was restored or started with
+   *   `--force-new-cluster`.
    * - The raise of a cluster version that is below this build's minimum.
    *
    * A duplicate of any such entry has no effect. A failed proposal is repeated in the next turn of the Raft
@@ -110,7 +111,10 @@ export class MembershipChanges {
     return isOldVersion(clusterVersion) ? { kind: "raise-version", version: CLUSTER_VERSION_MIN } : undefined;
   }
 
-  /** Proposes to raise the cluster version. Called on the leader, once every member can apply `version`. A second call does no harm. */
+  /**
+   * Proposes to raise the cluster version. Called on the leader, once every member can apply `version`. A
+   * second call does no harm.
+   */
   raiseClusterVersion(version: number): void {
     const { term } = this.dependencies.raft.status();
     this.#propose({ changeId: 0n, change: { kind: "raise-version", version } }, term, NO_REQUESTER);
@@ -126,7 +130,8 @@ export class MembershipChanges {
     if (operation.kind === "site" || operation.kind === "witness")
       return requester.respond(encodeRefusalResponse("malformed", leadership));
     const { change } = operation.request;
-    // Clients must not request the kinds of change below. The leader proposes the first four itself. "refound", "recover" and "failover" are written directly into the log of a stopped member.
+    // Clients must not request the kinds of change below. The leader proposes the first four itself.
+    // "refound", "recover" and "failover" are written directly into the log of a stopped member.
     if (
       change.kind === "found" ||
       change.kind === "jump" ||
@@ -141,7 +146,9 @@ export class MembershipChanges {
     if (status.role === "leader") {
       if (isOldVersion(this.#membership.clusterVersion) || hasPendingRevisionJump(this.#membership))
         return requester.respond(encodeRefusalResponse("configuration-pending", leadership));
-      // A member publishes its name and URLs with a "publish" request. A lagging member repeats that request until it has applied the entry. Appending a new entry for each repeat could keep that member behind forever.
+      // A member publishes its name and URLs with a "publish" request. A lagging member repeats that request
+      // until it has applied the entry. Appending a new entry for each repeat could keep that member behind
+      // forever.
       if (change.kind === "publish" && isPublished(change, this.#membership))
         return requester.respond(SUCCESS_RESPONSE);
       const { members } = this.#membership;

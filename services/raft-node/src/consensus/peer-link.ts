@@ -24,7 +24,10 @@ export interface PeerLinkOptions {
   readonly incarnation: number;
   /** A random 32-bit number, chosen at each start of the process. */
   readonly bootNonce: number;
-  /** The maximum bytes of entries in one NATS message. Larger batches of Raft messages are split. The limit keeps a NATS message small enough that the transport never has to fragment it. */
+  /**
+   * The maximum bytes of entries in one NATS message. Larger batches of Raft messages are split. The limit
+   * keeps a NATS message small enough that the transport never has to fragment it.
+   */
   readonly publishBytesMax: number;
   /** The highest cluster version that this member can apply. */
   readonly clusterVersionMax: number;
@@ -40,7 +43,11 @@ export interface PeerLinkDependencies {
   readonly onRemoved: (by: MemberId) => void;
   /** Called when the member `by` reports a cluster version that this member can't apply. */
   readonly outdated: (by: MemberId, clusterVersion: number) => void;
-  /** Called when this member's disk was rolled back to an earlier state, and so has lost votes and entries. The member `by` reveals that: it has seen a later incarnation (process start) of this member, or another start with the same incarnation number. */
+  /**
+   * Called when this member's disk was rolled back to an earlier state, and so has lost votes and entries.
+   * The member `by` reveals that: it has seen a later incarnation (process start) of this member, or another
+   * start with the same incarnation number.
+   */
   readonly rolledBack?: ((by: MemberId) => void) | undefined;
   /** Called for each accepted envelope. */
   readonly onMessages: (from: MemberId, messages: readonly Message[]) => void;
@@ -68,7 +75,10 @@ interface KnownSender {
   readonly clusterVersionMax: number;
 }
 
-/** The fields of an envelope that tell the receiver about itself. `receiverRemoved` says that the receiver was removed from the cluster. `knownStart` is the receiver's newest process start that the sender knows. */
+/**
+ * The fields of an envelope that tell the receiver about itself. `receiverRemoved` says that the receiver was
+ * removed from the cluster. `knownStart` is the receiver's newest process start that the sender knows.
+ */
 type ReceiverStatus = Pick<PeerEnvelope, "receiverRemoved" | "knownStart">;
 
 /** The kinds of message that a member sends while it looks for a leader. */
@@ -294,8 +304,10 @@ export class PeerLink {
 
   #checkForRollback({ from, mark }: PeerEnvelope, knownStart: NonNullable<PeerEnvelope["knownStart"]>): void {
     const { incarnation, bootNonce } = this.options;
-    const isCurrentProcessStart = knownStart.incarnation === incarnation && knownStart.bootNonce === bootNonce;
-    // Trust the sender only if it has this cluster's nonce (`mark`), which tells apart clusters with the same id. A sender with another nonce may remember a member with the same id from before a restore.
+    const isCurrentProcessStart =
+      knownStart.incarnation === incarnation && knownStart.bootNonce === bootNonce;
+    // Trust the sender only if it has this cluster's nonce (`mark`), which tells apart clusters with the same
+    // id. A sender with another nonce may remember a member with the same id from before a restore.
     const isTrusted = mark === (this.options.mark ?? mark);
     if (knownStart.incarnation >= incarnation && !isCurrentProcessStart && isTrusted)
       this.dependencies.rolledBack?.(from);
@@ -303,7 +315,8 @@ export class PeerLink {
 
   #drop(subject: string, why: string): void {
     this.#droppedMessageCount += 1;
-    // Log only when the count of dropped messages is a power of two, because a misconfigured peer sends many messages a second.
+    // Log only when the count of dropped messages is a power of two, because a misconfigured peer sends many
+    // messages a second.
     if ((this.#droppedMessageCount & (this.#droppedMessageCount - 1)) === 0) {
       this.dependencies.logger.warn("dropped a peer message", {
         subject,

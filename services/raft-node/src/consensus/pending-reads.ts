@@ -25,7 +25,11 @@ interface DispatchedRead extends Requester {
 interface EarlyRead {
   /** The id of the read. */
   readonly id: number;
-  /** The id of the speculative request to the applier. If the read must be repeated, the repeat uses `id` instead. The ids differ because two threads may both answer the speculative request. The second answer must not be mistaken for the response to the repeat. */
+  /**
+   * The id of the speculative request to the applier. If the read must be repeated, the repeat uses `id`
+   * instead. The ids differ because two threads may both answer the speculative request. The second answer
+   * must not be mistaken for the response to the repeat.
+   */
   readonly earlyRequestId: number;
   /** The speculative response, and the applied index of the state from which it was read. */
   response: { readonly bytes: Uint8Array; readonly index: number } | undefined;
@@ -67,7 +71,8 @@ export class PendingReads {
   }
 
   /**
-   * Registers a linearizable read. The read keeps a reference to `request`, so `request` must not share memory with the receive buffer.
+   * Registers a linearizable read. The read keeps a reference to `request`, so `request` must not share
+   * memory with the receive buffer.
    *
    * @returns The id for Raft's `read-index` input.
    */
@@ -102,7 +107,8 @@ export class PendingReads {
   }
 
   /**
-   * Registers a request for a read index, for a caller that reads no keys. Returns the id for Raft's `read-index` input.
+   * Registers a request for a read index, for a caller that reads no keys. Returns the id for Raft's
+   * `read-index` input.
    *
    * @param settled Called once, with the index, or with `undefined` if no quorum confirmed it.
    */

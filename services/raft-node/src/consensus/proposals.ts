@@ -17,7 +17,12 @@ interface PendingProposal extends Requester {
 export class Proposals {
   /** Proposals that Raft has neither accepted nor refused yet, by id. */
   readonly #submittedById = new Map<number, Requester>();
-  /** Accepted proposals by log index, sorted by term. An index can have several proposals: this member's entry was overwritten, and later this member became leader again and reused the index. The outcome of the older proposal is still unknown then. Until the index is committed, another member may still have the older entry and get it committed (Raft thesis §3.6.2). */
+  /**
+   * Accepted proposals by log index, sorted by term. An index can have several proposals: this member's entry
+   * was overwritten, and later this member became leader again and reused the index. The outcome of the older
+   * proposal is still unknown then. Until the index is committed, another member may still have the older
+   * entry and get it committed (Raft thesis §3.6.2).
+   */
   readonly #pendingByIndex = new Map<LogIndex, PendingProposal[]>();
   /** The proposals whose latency is being measured, and which are not synced on this member's disk yet. */
   #unsyncedProposals: {
@@ -89,7 +94,10 @@ export class Proposals {
     requester.respond(encodeRefusal(reason, leadership));
   }
 
-  /** Called with entries that are about to be applied. Returns the entries whose response a requester awaits at this member. Proposals that other entries have replaced are refused. */
+  /**
+   * Called with entries that are about to be applied. Returns the entries whose response a requester awaits
+   * at this member. Proposals that other entries have replaced are refused.
+   */
   pendingResponses(entries: readonly EntryId[]): PendingResponse[] {
     const pendingResponses: PendingResponse[] = [];
     for (const entry of entries) {

@@ -50,7 +50,10 @@ export interface RaftActorDependencies {
     fetch(effect: Extract<RaftEffect, { kind: "fetch-snapshot" }>): void;
     discard(transfer: number): void;
   };
-  /** Reads the witness (the tie-breaker object in an external store). If `claim` lists voters, claims the witness for them instead. The response arrives as the message `witness-answered`. */
+  /**
+   * Reads the witness (the tie-breaker object in an external store). If `claim` lists voters, claims the
+   * witness for them instead. The response arrives as the message `witness-answered`.
+   */
   readonly queryWitness: (witnessKey: string, claim: readonly MemberId[] | undefined) => void;
   /** Called when a snapshot has replaced the state. */
   readonly stateReplaced: (position: AppliedPosition) => void;
@@ -83,7 +86,10 @@ export interface RaftActorDependencies {
   /** The store's size and alarms when the applied state was opened. */
   readonly condition: StoreCondition;
   readonly clock: Clock;
-  /** Returns the milliseconds since 1970. A restored cluster jumps to a much higher revision, which is derived from this time. */
+  /**
+   * Returns the milliseconds since 1970. A restored cluster jumps to a much higher revision, which is derived
+   * from this time.
+   */
   readonly wallClock: () => number;
   readonly traces?: EntryTraces | undefined;
 }
@@ -104,7 +110,10 @@ export class RaftActor implements Actor<RaftMessage> {
   #databaseBytes = 0;
   #storeCondition: StoreCondition;
   #lastIndexSentToApplier: number;
-  /** This member's view of the leadership. `established` is true if this member leads and has committed an entry of its own term. */
+  /**
+   * This member's view of the leadership. `established` is true if this member leads and has committed an
+   * entry of its own term.
+   */
   #leadership: LeadershipView & { readonly established: boolean } = {
     term: 0 as Term,
     leader: undefined,
@@ -315,7 +324,9 @@ export class RaftActor implements Actor<RaftMessage> {
 
   #read(message: Extract<RaftMessage, { kind: "read" }>): void {
     const { serializable, minRevision = 0, request, requester } = message;
-    // A serializable read must not go back in time: `minRevision` is the newest revision that the gateway has already returned to its clients. If this member is behind that revision, the read asks for a read index like a linearizable one.
+    // A serializable read must not go back in time: `minRevision` is the newest revision that the gateway has
+    // already returned to its clients. If this member is behind that revision, the read asks for a read index
+    // like a linearizable one.
     if (serializable && minRevision <= this.#appliedPosition.revision)
       return this.#reads.readSerializable(request, requester, this.#leadership.term);
     const id = this.#reads.open(request, requester);
@@ -330,7 +341,8 @@ export class RaftActor implements Actor<RaftMessage> {
   #confirmLeadership(term: Term, settled: (index: LogIndex | undefined) => void): void {
     const { raft } = this.dependencies;
     const status = raft.status();
-    // On a follower, `read-index` would get the index from the leader. That would not prove that this member leads.
+    // On a follower, `read-index` would get the index from the leader. That would not prove that this member
+    // leads.
     if (status.role !== "leader" || status.term !== term) return settled(undefined);
     raft.step({ kind: "read-index", id: this.#reads.registerReadIndexRequest(settled) });
   }

@@ -43,7 +43,9 @@ export function checkReconfiguration(
 
   const { memberId, peers, witness } = status;
   const findPeer = (id: MemberId): PeerStatus | undefined => peers.find(({ member }) => member === id);
-  // A leader that removes itself sends no more entries. A new member never campaigns until it has the entry that added it, and the other members may be unable to campaign. So if the leader is leaving, a new member counts as started only once it has caught up to the commit index.
+  // A leader that removes itself sends no more entries. A new member never campaigns until it has the entry
+  // that added it, and the other members may be unable to campaign. So if the leader is leaving, a new member
+  // counts as started only once it has caught up to the commit index.
   const isLeaderLeaving = !changeResult.configuration.incoming.includes(memberId);
   const minMatchIndex = (id: MemberId): number =>
     isLeaderLeaving && unnamedMembers.includes(id) ? status.commit : 1;
@@ -51,7 +53,8 @@ export function checkReconfiguration(
     id === memberId || startedMembers.includes(id) || (findPeer(id)?.match ?? 0) >= minMatchIndex(id);
   const isActive = (id: MemberId): boolean => id === memberId || isHealthy(findPeer(id));
   if (!isQuorum(changeResult.configuration, isStarted, witness?.claims)) return "not-enough-started";
-  // Removing an unresponsive member can only help, so it is allowed. The exception is a cluster with a witness (the external tie-breaker), because the removal may cost the other voters that witness.
+  // Removing an unresponsive member can only help, so it is allowed. The exception is a cluster with a
+  // witness (the external tie-breaker), because the removal may cost the other voters that witness.
   if (
     configChange.kind === "remove" &&
     !isActive(configChange.member) &&

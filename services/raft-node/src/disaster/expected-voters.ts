@@ -22,7 +22,8 @@ const EXPECTED_VOTERS_JSON = {
 const POLL_INTERVAL_MS = 1000;
 
 /**
- * Returns how many voters the cluster had before its recovery. Returns `undefined` if the cluster with this id isn't waiting for voters.
+ * Returns how many voters the cluster had before its recovery. Returns `undefined` if the cluster with this
+ * id isn't waiting for voters.
  *
  * @param directory The `--data-dir`.
  */
@@ -56,7 +57,10 @@ export class ExpectedVoters implements Disposable {
       this.#timer = setAlignedInterval(dependencies.clock, POLL_INTERVAL_MS, () => void this.#check());
   }
 
-  /** The total number of voters that the cluster should have, if it currently has fewer. Otherwise `undefined`. */
+  /**
+   * The total number of voters that the cluster should have, if it currently has fewer. Otherwise
+   * `undefined`.
+   */
   get unmetVoterCount(): number | undefined {
     const expectedCount = this.#expectedVoterCount;
     return expectedCount !== undefined && (this.dependencies.voters() ?? 1) < expectedCount

@@ -26,7 +26,10 @@ import * as z from "zod";
 
 /** The format number of `sources.json`, the file in which a member records where its backups are. */
 export const SOURCES_FORMAT = 1;
-/** The maximum number of backup targets in the file. Without a limit the list could grow for ever: an agent that has no confirmed backup yet adds its entry without replacing any other. */
+/**
+ * The maximum number of backup targets in the file. Without a limit the list could grow for ever: an agent
+ * that has no confirmed backup yet adds its entry without replacing any other.
+ */
 const BACKUP_TARGETS_MAX = 8;
 /**
  * The maximum number of entries in `seen`, the list of targets known to have had backups. Each agent and each
@@ -79,9 +82,15 @@ const AGENT_REPORT = {
     /** The backup agent that is currently active. */
     active: z.object({ name: BOUNDED_STRING }),
     targetAddress: BOUNDED_STRING,
-    /** The age of the oldest write that isn't backed up yet. Missing until a member has responded to the agent. */
+    /**
+     * The age of the oldest write that isn't backed up yet. Missing until a member has responded to the
+     * agent.
+     */
     lagMs: z.number().optional(),
-    /** Why the agent can't confirm that the backups contain the cluster's writes. Missing if it has confirmed that. */
+    /**
+     * Why the agent can't confirm that the backups contain the cluster's writes. Missing if it has confirmed
+     * that.
+     */
     unconfirmed: z.string().optional(),
     /** The newest backup. */
     last: z.object({ revision: z.int() }).optional(),
@@ -103,7 +112,9 @@ export function readSources(directory: string): KnownSources {
 /**
  * Returns the list of known backups, updated with an agent's report, the newest first.
  *
- * Another entry is dropped only once the reporting agent has a confirmed backup with at least that entry's revision. This matters after a disaster: a new agent may start beside a surviving member with stale data. That agent must not hide the backups that hold the missing writes.
+ * Another entry is dropped only once the reporting agent has a confirmed backup with at least that entry's
+ * revision. This matters after a disaster: a new agent may start beside a surviving member with stale data.
+ * That agent must not hide the backups that hold the missing writes.
  */
 export function withAgentReport(
   knownBackups: readonly KnownBackups[],
@@ -203,7 +214,10 @@ export class SourcesFile implements AsyncDisposable {
       ({ agent, target, revision }) =>
         revision !== undefined && !seen.some((entry) => entry.agent === agent && entry.target === target),
     );
-    return [...seen, ...backupsKnownOnlyFromReports.map(({ agent, target }) => ({ agent, target, fulls: [] }))];
+    return [
+      ...seen,
+      ...backupsKnownOnlyFromReports.map(({ agent, target }) => ({ agent, target, fulls: [] })),
+    ];
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -233,7 +247,8 @@ export class SourcesFile implements AsyncDisposable {
       () => {
         this.#savedSources = sources;
         this.#pendingSave = undefined;
-        this.#saveIfDue(); // save changes made during the write, because a `backup now` command reports its target only once
+        // Save changes made during the write, because a `backup now` command reports its target only once.
+        this.#saveIfDue();
       },
       () => (this.#pendingSave = undefined), // the disk is full, and the next report tries again
     );

@@ -19,7 +19,9 @@ export class AppliedState {
   constructor(
     private readonly dependencies: {
       readonly storage: SnapshotStorage<StateColumn>;
-      /** The handle through which the reader thread shares the database. Closing it ends that thread's access. */
+      /**
+       * The handle through which the reader thread shares the database. Closing it ends that thread's access.
+       */
       readonly share?: { close(): void } | undefined;
     },
     private readonly options: StateMachineOptions = {},
@@ -38,7 +40,8 @@ export class AppliedState {
 
   /** Reads all cached state from the database again. */
   reload(): void {
-    // If an entry is half applied, loading the state undoes it and moves rows back. The reader thread could miss rows meanwhile. So its access is closed, and the applier answers all reads from then on.
+    // If an entry is half applied, loading the state undoes it and moves rows back. The reader thread could
+    // miss rows meanwhile. So its access is closed, and the applier answers all reads from then on.
     if (isUnfinished(this.store)) this.dependencies.share?.close();
     this.#stateMachine = this.#load();
   }

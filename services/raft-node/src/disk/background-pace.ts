@@ -5,7 +5,11 @@ import type { Clock, Scheduler, Timer } from "@quorate/base";
  * is never idle.
  */
 const BUSY_MS_PER_REQUEST = 20;
-/** The member counts as idle at the latest this long after its last request. A follower receives committed entries in bursts, because `ApplyBatcher` buffers them. This time is longer than the pause between two bursts. */
+/**
+ * The member counts as idle at the latest this long after its last request. A follower receives committed
+ * entries in bursts, because `ApplyBatcher` buffers them. This time is longer than the pause between two
+ * bursts.
+ */
 const BUSY_MS_MAX = 200;
 /**
  * While memory is nearly full, all hash, snapshot and backup jobs together take only one step per this
@@ -48,7 +52,11 @@ export class BackgroundPace {
     return this.dependencies.clock.now() < this.#busyUntil ? this.options.stepPauseMs : 0;
   }
 
-  /** Returns the pause before the next step of a job that reads the whole state, such as a hash or a snapshot. While memory is nearly full, all such jobs share one schedule. Each call then reserves the next free slot in that schedule. */
+  /**
+   * Returns the pause before the next step of a job that reads the whole state, such as a hash or a snapshot.
+   * While memory is nearly full, all such jobs share one schedule. Each call then reserves the next free slot
+   * in that schedule.
+   */
   reserveBulkPauseMs(): number {
     const { clock, isMemoryFull } = this.dependencies;
     if (isMemoryFull?.() !== true) return this.pauseMs;
@@ -60,7 +68,8 @@ export class BackgroundPace {
   /** Runs the next step of a job after a pause, in an event loop turn of its own. */
   scheduleStep(step: () => void, pauseMs = this.pauseMs): Timer {
     if (pauseMs > 0) return this.dependencies.clock.setTimer(pauseMs, step);
-    // Without a pause, use the scheduler instead of a timer. A timer would take at least a millisecond, as long as the step itself.
+    // Without a pause, use the scheduler instead of a timer. A timer would take at least a millisecond, as
+    // long as the step itself.
     let isCancelled = false;
     this.dependencies.scheduler.post(() => isCancelled || step());
     return { cancel: () => void (isCancelled = true) };

@@ -26,7 +26,10 @@ export class CorruptStateError extends Error {
 
   constructor(
     message: string,
-    /** True if no other member has a copy of this state. The flag is also saved in the marker file that keeps a corrupt member from serving. */
+    /**
+     * True if no other member has a copy of this state. The flag is also saved in the marker file that keeps
+     * a corrupt member from serving.
+     */
     readonly isOnlyCopy: boolean,
   ) {
     super(message);

@@ -29,7 +29,9 @@ export interface StateMemory {
  * about 3000 files, and more with a small memory budget.
  */
 export function computeStateMemory(budget: MemoryBudget, quotaBytes: number): StateMemory {
-  // The "event" column holds the large values. Its block cache fills up even if the store is small, because RocksDB keeps the blocks of deleted SST files until the cache is full. So unless the user has set a memory limit, that cache is capped at the size that the index blocks of a full store need.
+  // The "event" column holds the large values. Its block cache fills up even if the store is small, because
+  // RocksDB keeps the blocks of deleted SST files until the cache is full. So unless the user has set a
+  // memory limit, that cache is capped at the size that the index blocks of a full store need.
   const eventCacheBytes =
     budget.limit.source === "machine" ? Math.max(Math.floor(quotaBytes / 256), 32 * MIB) : Infinity;
   return {

@@ -17,7 +17,10 @@ import { PAUSE_SUFFIX } from "@quorate/queue";
 import type { StateMachine } from "@quorate/state-machine";
 
 const SLASH = 0x2f;
-/** A job's payload is stored under `QUEUE/jobs/ID`, or under `QUEUE/dead/ID` once the job is dead-lettered. The id begins with 16 digits. */
+/**
+ * A job's payload is stored under `QUEUE/jobs/ID`, or under `QUEUE/dead/ID` once the job is dead-lettered.
+ * The id begins with 16 digits.
+ */
 const DEAD_SEGMENT = utf8("/dead/");
 const JOB_SEGMENTS = [utf8("/jobs/"), DEAD_SEGMENT];
 /** The bytes that follow a queue's name in the key that marks the queue as paused. */
@@ -31,7 +34,11 @@ const QUEUE_NAME_BYTES_MAX = 256;
  * first job may not have waited longest.
  */
 const HEAD_JOBS_TO_READ = 16;
-/** The maximum number of remembered names of queues that have dead-lettered jobs. The metrics cover only a limited number of queues. A name costs far less than a queue's counts and metrics, so further names are remembered here. Such a queue enters the metrics once other queues are cleaned up. */
+/**
+ * The maximum number of remembered names of queues that have dead-lettered jobs. The metrics cover only a
+ * limited number of queues. A name costs far less than a queue's counts and metrics, so further names are
+ * remembered here. Such a queue enters the metrics once other queues are cleaned up.
+ */
 const QUEUES_WITH_DEAD_JOBS_MAX = 10_000;
 const NO_REVISION = 0 as Revision;
 
@@ -39,7 +46,10 @@ const NO_REVISION = 0 as Revision;
 export class QueueCensus {
   /** The names of the queues, as binary strings. */
   readonly #queueNames = new Set<string>();
-  /** The queues that have had a dead-lettered job. They are kept in a separate set, because a dead-lettered job must raise the monitoring alert even if `#queueNames` is full. */
+  /**
+   * The queues that have had a dead-lettered job. They are kept in a separate set, because a dead-lettered
+   * job must raise the monitoring alert even if `#queueNames` is full.
+   */
   readonly #queuesWithDeadJobs = new Set<string>();
   /**
    * The key prefix of the last job seen. A scan meets many jobs of one queue in a row, so further keys with
@@ -47,12 +57,20 @@ export class QueueCensus {
    */
   #lastJobPrefix: Uint8Array | undefined;
 
-  /** Called for each key that the state machine counts. Records the queue's name if the key belongs to a work queue. */
+  /**
+   * Called for each key that the state machine counts. Records the queue's name if the key belongs to a work
+   * queue.
+   */
   readonly sawKey = (key: Uint8Array): void => {
     if (this.#lastJobPrefix !== undefined && matchesAt(key, 0, this.#lastJobPrefix)) return;
     const queueNameLength = key.length - PAUSE_SUFFIX_BYTES.length;
-    if (queueNameLength > 0 && queueNameLength <= QUEUE_NAME_BYTES_MAX && matchesAt(key, queueNameLength, PAUSE_SUFFIX_BYTES)) {
-      if (this.#queueNames.size < QUEUES_MAX) this.#queueNames.add(binaryString(key.subarray(0, queueNameLength)));
+    if (
+      queueNameLength > 0 &&
+      queueNameLength <= QUEUE_NAME_BYTES_MAX &&
+      matchesAt(key, queueNameLength, PAUSE_SUFFIX_BYTES)
+    ) {
+      if (this.#queueNames.size < QUEUES_MAX)
+        this.#queueNames.add(binaryString(key.subarray(0, queueNameLength)));
       return;
     }
     const lastSegmentOffset = Math.min(QUEUE_NAME_BYTES_MAX, key.length - JOB_SEGMENT_BYTES - JOB_ID_DIGITS);
@@ -164,9 +182,12 @@ function countQueue(name: string, store: Pick<StateMachine, "inspect">): Counted
   // A delayed job also has a key under `taken/`, so subtract the delayed jobs.
   const runningCount = Math.max(0, readSection("taken").count - delayedSection.count);
   const waitingCount = Math.max(0, readSection("jobs").count - runningCount - delayedSection.count);
-  // If no worker is left, nobody requeues the jobs that a dead worker had taken. Such abandoned jobs have waited since about the time when that worker last took a job.
+  // If no worker is left, nobody requeues the jobs that a dead worker had taken. Such abandoned jobs have
+  // waited since about the time when that worker last took a job.
   const abandonedJobs =
-    waitingCount > 0 && readyJobs.length + runningCount === 0 ? readSection("jobs", HEAD_JOBS_TO_READ).kvs : [];
+    waitingCount > 0 && readyJobs.length + runningCount === 0
+      ? readSection("jobs", HEAD_JOBS_TO_READ).kvs
+      : [];
   const lastTakeRevision =
     abandonedJobs.length === 0 ? undefined : maxOf(abandonedJobs.map(({ modRevision }) => modRevision));
   const dueTimeOffset = `${name}/delayed/`.length;

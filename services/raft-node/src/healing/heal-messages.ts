@@ -5,7 +5,11 @@ import type { MemberId } from "@quorate/raft";
 import { jsonWithIds } from "@quorate/storage";
 import type { PlacementAnnouncement } from "../sites/placements";
 
-/** Healing requests are JSON messages, sent to the receiving member's bootstrap subject (`Subjects.bootstrap`). Only raft-nodes may publish there, so only a process that could be a peer can send such a request. Builds without healing don't answer. */
+/**
+ * Healing requests are JSON messages, sent to the receiving member's bootstrap subject
+ * (`Subjects.bootstrap`). Only raft-nodes may publish there, so only a process that could be a peer can send
+ * such a request. Builds without healing don't answer.
+ */
 
 /** A process without usable data that asks to become a member. */
 export interface Applicant {
@@ -18,9 +22,15 @@ export interface Applicant {
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
-  /** The role that the applicant requests, such as "voter" or "spare". The field is transmitted to other builds, so it can't be renamed. */
+  /**
+   * The role that the applicant requests, such as "voter" or "spare". The field is transmitted to other
+   * builds, so it can't be renamed.
+   */
   readonly wish: RequestedRole;
-  /** True if the applicant must never replace a member with another name. A pod of a StatefulSet sets this, because the other member's pod will come back. */
+  /**
+   * True if the applicant must never replace a member with another name. A pod of a StatefulSet sets this,
+   * because the other member's pod will come back.
+   */
   readonly onlyAdds?: boolean | undefined;
   /** The highest cluster version that the applicant can apply. */
   readonly clusterVersionMax: number;
@@ -37,7 +47,10 @@ export interface Applicant {
 
 /** A request to the leader. */
 export type HealRequest =
-  /** Asks the leader to add the applicant to the cluster. With `isTrial` the request is a dry run: nothing changes, and the response "granted" means that the applicant would be added now. */
+  /**
+   * Asks the leader to add the applicant to the cluster. With `isTrial` the request is a dry run: nothing
+   * changes, and the response "granted" means that the applicant would be added now.
+   */
   | { readonly kind: "admit"; readonly applicant: Applicant; readonly isTrial: boolean }
   /** Asks whether this id is still a member. The response is "expired" if the member was removed. */
   | { readonly kind: "check"; readonly id: MemberId; readonly clusterId: bigint }
@@ -52,7 +65,10 @@ export type HealRequest =
  * and so receive each other's messages on that member's subject.
  */
 export interface ClusterScoped {
-  /** The identity (id and nonce) of the sender's cluster, if the sender knows it. Despite its name, the field holds no past data. */
+  /**
+   * The identity (id and nonce) of the sender's cluster, if the sender knows it. Despite its name, the field
+   * holds no past data.
+   */
   readonly history?: ClusterIdentity | undefined;
 }
 
@@ -82,7 +98,10 @@ export interface SurveyReport extends ClusterScoped {
   readonly answering: readonly MemberId[];
   /** Whether each member has ever started, keyed by member id in hexadecimal. */
   readonly hasRun: Readonly<Record<string, boolean>>;
-  /** The initial members with which the sender agreed to bootstrap the cluster. They are listed because they may already have voted, even if the log doesn't record yet that they have started. */
+  /**
+   * The initial members with which the sender agreed to bootstrap the cluster. They are listed because they
+   * may already have voted, even if the log doesn't record yet that they have started.
+   */
   readonly founders?: readonly bigint[] | undefined;
 }
 

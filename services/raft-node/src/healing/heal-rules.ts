@@ -58,7 +58,10 @@ export interface HealLimits {
   readonly stableAfterMs: number;
   /** How often members of one name may be replaced within an hour. */
   readonly replacementsPerHourMax: number;
-  /** If true, a process is admitted only to replace its own earlier identity: the member with the same name. No process can add itself as an additional member. */
+  /**
+   * If true, a process is admitted only to replace its own earlier identity: the member with the same name.
+   * No process can add itself as an additional member.
+   */
   readonly admitsOnlyReplacements?: boolean;
 }
 
@@ -105,7 +108,10 @@ export interface HealStep {
 
 type WaitVerdict = Extract<AdmissionVerdict, { kind: "wait" }>;
 
-/** The maximum number of learners that healing admits. The leader replicates to each learner, which is as much work as replicating to a voter. */
+/**
+ * The maximum number of learners that healing admits. The leader replicates to each learner, which is as much
+ * work as replicating to a voter.
+ */
 export const LEARNERS_MAX = 8;
 const HOUR_MS = 3_600_000;
 /**
@@ -117,7 +123,9 @@ const STARTUP_GRACE_MS = 120_000;
 /**
  * Returns whether a learner will be promoted to a voter once it is stable.
  *
- * That includes a spare (a learner kept in reserve) whose `replaces` field names a voter. Such a spare has asked for a vote while the named voter was unhealthy. The spare replaces the named voter. If the named voter comes back instead, the spare becomes an additional voter.
+ * That includes a spare (a learner kept in reserve) whose `replaces` field names a voter. Such a spare has
+ * asked for a vote while the named voter was unhealthy. The spare replaces the named voter. If the named
+ * voter comes back instead, the spare becomes an additional voter.
  */
 export function isJoining({ standing, replaces }: ClusterMember): boolean {
   return standing === "joining" || replaces !== undefined;
@@ -140,13 +148,20 @@ export function evaluateHealRequest(request: HealRequest, healInput: HealInput):
   const isAdmission = outcome.kind === "step" && outcome.change.kind === "admit";
   if (!request.isTrial || !isAdmission) return outcome;
   const leaderLacksEntry = hasEntriesLeaderLacks(request.applicant, healInput);
-  return { ...grantedVerdict(healInput.membership), ...(leaderLacksEntry && { lacksEntry: leaderLacksEntry }) };
+  return {
+    ...grantedVerdict(healInput.membership),
+    ...(leaderLacksEntry && { lacksEntry: leaderLacksEntry }),
+  };
 }
 
 /**
- * Returns the applicant (the process that asks to join) with the peer URLs that the member list must show for it.
+ * Returns the applicant (the process that asks to join) with the peer URLs that the member list must show for
+ * it.
  *
- * These differ from its own URLs only if the volumes of two members were swapped. Each of the two members then runs at the URLs that the list shows for the other. If one of them loses its data, its new process has an address that the list shows for the other member. So the applicant takes the listed URLs of the member with its own name. This way no address appears twice in the member list.
+ * These differ from its own URLs only if the volumes of two members were swapped. Each of the two members
+ * then runs at the URLs that the list shows for the other. If one of them loses its data, its new process has
+ * an address that the list shows for the other member. So the applicant takes the listed URLs of the member
+ * with its own name. This way no address appears twice in the member list.
  */
 function withListedPeerUrls(applicant: Applicant, healInput: HealInput): Applicant {
   const lastMovedMember = findLastMovedMember(applicant.peerUrls, healInput);
@@ -173,16 +188,21 @@ function findLastMovedMember(
   for (;;) {
     const urlsToLookUp = movedMembers.at(-1)?.runsAt ?? peerUrls;
     const member = members.find(
-      (candidate) => shareAnyUrl(candidate.peerUrls, urlsToLookUp) && healthOf(candidate.id).peerUrls !== undefined,
+      (candidate) =>
+        shareAnyUrl(candidate.peerUrls, urlsToLookUp) && healthOf(candidate.id).peerUrls !== undefined,
     );
     if (member === undefined) return movedMembers.at(-1);
     const actualPeerUrls = healthOf(member.id).peerUrls!;
-    if (shareAnyUrl(actualPeerUrls, urlsToLookUp) || movedMembers.some((link) => link.member === member)) return undefined;
+    if (shareAnyUrl(actualPeerUrls, urlsToLookUp) || movedMembers.some((link) => link.member === member))
+      return undefined;
     movedMembers.push({ member, runsAt: actualPeerUrls });
   }
 }
 
-/** Whether the old data of the applicant (the process that asks to join) contain committed entries that the leader lacks. */
+/**
+ * Whether the old data of the applicant (the process that asks to join) contain committed entries that the
+ * leader lacks.
+ */
 function hasEntriesLeaderLacks({ committed }: Applicant, { copy }: HealInput): boolean {
   if (committed === undefined) return false;
   return ["ahead", "diverged"].includes(
@@ -239,7 +259,9 @@ function evaluateApplicant(applicant: Applicant, healInput: HealInput): Admissio
   if (isJoint(membership.configuration)) return findReasonToWait(healInput)!;
   const formerMembers = findFormerMembers(applicant, healInput);
   if ("kind" in formerMembers) return refusedVerdict(formerMembers);
-  // Choose the former member whose role the applicant inherits. An unfinished replacement leaves both a voter and a learner with the applicant's name. In that case choose the learner. Otherwise prefer a voter to a learner, so that the voter gets a replacement.
+  // Choose the former member whose role the applicant inherits. An unfinished replacement leaves both a voter
+  // and a learner with the applicant's name. In that case choose the learner. Otherwise prefer a voter to a
+  // learner, so that the voter gets a replacement.
   const formerMember =
     formerMembers.find(({ replaces }) => formerMembers.some((member) => member.id === replaces)) ??
     formerMembers.find((member) => !isLearner(membership, member.id)) ??
@@ -274,7 +296,8 @@ function evaluateApplicant(applicant: Applicant, healInput: HealInput): Admissio
   const joiningMember = membership.members.find(
     (other) => other.standing === "joining" && healthOf(other.id).unresponsiveMs === undefined,
   );
-  // Only one member may join at a time. But don't wait for a learner that is meant to replace a voter which is responsive again, because that learner won't be promoted.
+  // Only one member may join at a time. But don't wait for a learner that is meant to replace a voter which
+  // is responsive again, because that learner won't be promoted.
   if (
     joiningMember !== undefined &&
     (joiningMember.replaces === undefined || !isResponsive(joiningMember.replaces, healInput))
@@ -306,7 +329,11 @@ function describeRole(
     : role;
 }
 
-/** Returns the members that the applicant (the process that asks to join) would replace: its own earlier identities, or the members that are listed with its peer URL. Returns a refusal if the match is ambiguous, or if the applicant may not take over that URL. */
+/**
+ * Returns the members that the applicant (the process that asks to join) would replace: its own earlier
+ * identities, or the members that are listed with its peer URL. Returns a refusal if the match is ambiguous,
+ * or if the applicant may not take over that URL.
+ */
 function findFormerMembers(applicant: Applicant, healInput: HealInput): ClusterMember[] | AdmissionRefusal {
   const { membership, limits } = healInput;
   const { name, peerUrls } = applicant;
@@ -316,12 +343,16 @@ function findFormerMembers(applicant: Applicant, healInput: HealInput): ClusterM
   const applicantUrls = peerUrls.filter((url) => /^(?:https?|unixs?):/.test(url));
   const sameNameMembers = members.filter((member) => member.name === name);
   const sameUrlMembers = members.filter((member) => shareAnyUrl(member.peerUrls, applicantUrls));
-  // Two members can be listed at one address after a recovery. The recovery lists its source member at the address where that member really runs. If volumes were swapped, that address is already listed for another member.
+  // Two members can be listed at one address after a recovery. The recovery lists its source member at the
+  // address where that member really runs. If volumes were swapped, that address is already listed for
+  // another member.
   const sameNameAndUrlMember = sameUrlMembers.find((member) => member.name === name);
   const sharesUrlByAccident = (member: ClusterMember): boolean =>
     sameNameAndUrlMember !== undefined &&
     hasOtherName(member, name) &&
-    member.peerUrls.every((url) => !applicantUrls.includes(url) || sameNameAndUrlMember.peerUrls.includes(url)) &&
+    member.peerUrls.every(
+      (url) => !applicantUrls.includes(url) || sameNameAndUrlMember.peerUrls.includes(url),
+    ) &&
     (member.replaces ?? member.id) !== (sameNameAndUrlMember.replaces ?? sameNameAndUrlMember.id);
   const urlOwners = sameUrlMembers.filter((member) => !sharesUrlByAccident(member));
   const otherNamedOwner = urlOwners.find((holder) => hasOtherName(holder, name));
@@ -337,7 +368,8 @@ function findFormerMembers(applicant: Applicant, healInput: HealInput): ClusterM
   if (membersExceptReplacements.length <= 1) return formerMembers;
   const otherNamedMember = membersExceptReplacements.find((member) => member.name !== name);
   if (otherNamedMember !== undefined) return urlConflictRefusal(otherNamedMember, healInput);
-  // If several members have both the applicant's name and its address, they are all earlier identities of the applicant. The applicant inherits the role of one of them, and the operator removes the rest.
+  // If several members have both the applicant's name and its address, they are all earlier identities of the
+  // applicant. The applicant inherits the role of one of them, and the operator removes the rest.
   return urlOwners.length > 0 ? formerMembers : { kind: "name-ambiguous", name };
 }
 
@@ -364,7 +396,10 @@ function shareAnyUrl(urls: readonly string[], otherUrls: readonly string[]): boo
   return urls.some((url) => otherUrls.includes(url));
 }
 
-/** The role of a process that joins as a learner. `standing` is what healing plans for the learner ("joining", "spare" or "standby"). `replaces` is the voter that the learner is to replace. */
+/**
+ * The role of a process that joins as a learner. `standing` is what healing plans for the learner ("joining",
+ * "spare" or "standby"). `replaces` is the voter that the learner is to replace.
+ */
 type LearnerRole = Pick<ClusterMember, "standing" | "replaces">;
 
 function inheritedRole(
@@ -392,7 +427,9 @@ function roleForNewcomer(applicant: Applicant, healInput: HealInput): LearnerRol
   const suspectedVoter = mayReplaceOtherMember(applicant) ? findSuspectedVoter(healInput) : undefined;
   if (suspectedVoter !== undefined) return { standing: "spare", replaces: suspectedVoter };
   if (requestedRole === "voter") return { standing: "joining" };
-  // After a disk rollback, the log may lack the entry that published the applicant's name. Its former id is then listed without a name. Restarting the process under that id would not help, because the process would give up the id again.
+  // After a disk rollback, the log may lack the entry that published the applicant's name. Its former id is
+  // then listed without a name. Restarting the process under that id would not help, because the process
+  // would give up the id again.
   const unnamedMember = members.find((member) => member.id === applicant.formerId && member.name === "");
   return unnamedMember === undefined
     ? { kind: "unknown-name", name }
@@ -422,7 +459,8 @@ function evaluateJoiningLearner(
   const memberToReplace = membership.members.find(({ id }) => id === learner.replaces);
   const isSpare = learner.standing === "spare";
   // `evaluateVoter` decides when a spare replaces an unresponsive voter.
-  if (isSpare && memberToReplace !== undefined && !isResponsive(memberToReplace.id, healInput)) return undefined;
+  if (isSpare && memberToReplace !== undefined && !isResponsive(memberToReplace.id, healInput))
+    return undefined;
   const voterToReplace = isSpare ? undefined : memberToReplace;
   const { stableMs, unresponsiveMs = 0 } = healthOf(learner.id);
   if (voterToReplace !== undefined && isResponsive(voterToReplace.id, healInput)) {
@@ -447,13 +485,23 @@ function evaluateJoiningLearner(
   return { kind: "step", change: { kind: "replace", id: voterToReplace.id, by: learner }, text };
 }
 
-/** Returns the step that demotes the interim voter, if that step is due. After a failover, the new cluster starts from the data of one member. If that member's site is not meant to vote, the member is only an interim voter. It becomes a standby once all responsive joining members have become voters. */
+/**
+ * Returns the step that demotes the interim voter, if that step is due. After a failover, the new cluster
+ * starts from the data of one member. If that member's site is not meant to vote, the member is only an
+ * interim voter. It becomes a standby once all responsive joining members have become voters.
+ */
 function evaluateInterimVoter(healInput: HealInput): HealStep | undefined {
   const { members, configuration, interimVoter } = healInput.membership;
   const interimMember = members.find(({ id }) => id === interimVoter && configuration.incoming.includes(id));
   const permanentVoters = configuration.incoming.filter((id) => id !== interimVoter);
-  const isAnyMemberJoining = members.some((member) => isJoining(member) && isResponsive(member.id, healInput));
-  if (interimMember === undefined || isAnyMemberJoining || checkHealthyMajority(permanentVoters, healInput) !== undefined)
+  const isAnyMemberJoining = members.some(
+    (member) => isJoining(member) && isResponsive(member.id, healInput),
+  );
+  if (
+    interimMember === undefined ||
+    isAnyMemberJoining ||
+    checkHealthyMajority(permanentVoters, healInput) !== undefined
+  )
     return undefined;
   const text = `${memberLabel(interimMember)} has passed its data on to the voting site, and becomes a standby`;
   return { kind: "step", change: { kind: "switch", voters: permanentVoters }, text };
@@ -465,12 +513,14 @@ function evaluateVoter(voter: ClusterMember, healInput: HealInput): HealStep | W
     ({ id, replaces }) => replaces === voter.id && isResponsive(id, healInput),
   );
   const isReplacementJoining = replacements.some(({ standing }) => standing === "joining");
-  // Prefer a learner that has joined to replace this particular voter. The other spares then stay available for any voter.
+  // Prefer a learner that has joined to replace this particular voter. The other spares then stay available
+  // for any voter.
   const spares =
     replacements.length > 0
       ? replacements
       : membership.members.filter(
-          (member) => member.standing === "spare" && !isJoining(member) && !isAtStandbySite(member, healInput),
+          (member) =>
+            member.standing === "spare" && !isJoining(member) && !isAtStandbySite(member, healInput),
         );
   if (spares.length === 0 || isReplacementJoining || isResponsive(voter.id, healInput)) return undefined;
   const replacementLabel = replacements.map(memberLabel)[0] ?? "A spare";
@@ -502,7 +552,8 @@ function evaluateVoter(voter: ClusterMember, healInput: HealInput): HealStep | W
 function isAtStandbySite({ site }: ClusterMember, healInput: HealInput): boolean {
   if (site === undefined) return false;
   const { members, configuration } = healInput.membership;
-  // A standby that has just rejoined under a new id has not published its site yet. It may be the only standby at the spare's site, so assume that it is at that site.
+  // A standby that has just rejoined under a new id has not published its site yet. It may be the only
+  // standby at the spare's site, so assume that it is at that site.
   const membersWithSites = members.map((member) =>
     member.clusterVersionMax === undefined &&
     isStandby(member) &&
@@ -575,13 +626,17 @@ function checkHealthyMajority(voters: readonly MemberId[], { healthOf }: HealInp
   );
 }
 
-/** Returns a "wait" verdict if members of this name were replaced too often within the last hour. Only departures with one of the `countedReasons` count. */
+/**
+ * Returns a "wait" verdict if members of this name were replaced too often within the last hour. Only
+ * departures with one of the `countedReasons` count.
+ */
 function checkReplacementRate(
   { name }: ClusterMember,
   countedReasons: readonly Departure["why"][],
   { membership, now, limits }: HealInput,
 ): WaitVerdict | undefined {
-  // Use the absolute time difference. An earlier leader's clock may have been far ahead, so a departure can be dated in the future.
+  // Use the absolute time difference. An earlier leader's clock may have been far ahead, so a departure can
+  // be dated in the future.
   const recentDepartures = (membership.departures ?? []).filter(
     (departure) =>
       departure.name === name &&

@@ -86,13 +86,19 @@ const STABLE_AFTER_ELECTION_TIMEOUTS = 5;
 const PING_TIMEOUT_MS = 500;
 /** The health survey's timeout for a member from which Raft has recently heard nothing. */
 const INACTIVE_SURVEY_TIMEOUT_MS = 2 * PING_TIMEOUT_MS;
-/** The health survey's timeout for a member from which Raft has recently heard. Such a member gets more time, because it first pings the inactive members, and its machine may be slow. */
+/**
+ * The health survey's timeout for a member from which Raft has recently heard. Such a member gets more time,
+ * because it first pings the inactive members, and its machine may be slow.
+ */
 const ACTIVE_SURVEY_TIMEOUT_MS = 5 * PING_TIMEOUT_MS;
 /**
  * Health surveys continue for this long after a healing request, because the sender will repeat the request.
  */
 const SURVEY_AFTER_REQUEST_MS = 3000;
-/** After a longer pause between two health surveys, the measured times of stability and unresponsiveness start again at zero. */
+/**
+ * After a longer pause between two health surveys, the measured times of stability and unresponsiveness start
+ * again at zero.
+ */
 const SURVEY_GAP_MS_MAX = 2000;
 /**
  * A cluster with a spare (a learner kept in reserve) gets a health survey at least this often. Only a
@@ -106,9 +112,12 @@ const ROUTINE_SURVEY_INTERVAL_MS = 10_000;
 const PENDING_REQUESTS_MAX = 64;
 
 /**
- * Replaces lost members while this member leads, by the rules in `heal-rules.ts`. The leader learns the members' health from *health surveys*, in which it asks every member for a report. Every member answers such surveys. The surveys also show when to transfer the leadership to a member with a higher priority.
+ * Replaces lost members while this member leads, by the rules in `heal-rules.ts`. The leader learns the
+ * members' health from *health surveys*, in which it asks every member for a report. Every member answers
+ * such surveys. The surveys also show when to transfer the leadership to a member with a higher priority.
  *
- * In a cluster without spares, sites and leader priorities, the healer sends nothing while there is nothing to heal. All state that must outlive a leader is in the replicated membership.
+ * In a cluster without spares, sites and leader priorities, the healer sends nothing while there is nothing
+ * to heal. All state that must outlive a leader is in the replicated membership.
  */
 export class Healer {
   readonly #health = new HealthTracker(SURVEY_GAP_MS_MAX);
@@ -406,7 +415,10 @@ export class Healer {
     return { member, report, isActive, isStalled: this.#logStallDetector.isStalled(member), isConsistent };
   }
 
-  /** Whether a CORRUPT alarm is active for this member id. An alarm for id 0 means that the members' hashes differ and no majority agrees. */
+  /**
+   * Whether a CORRUPT alarm is active for this member id. An alarm for id 0 means that the members' hashes
+   * differ and no majority agrees.
+   */
   #hasCorruptAlarm(member: bigint): boolean {
     const { alarms } = this.dependencies.view().condition;
     return alarms.some(({ type, memberId }) => type === "corrupt" && memberId === member);

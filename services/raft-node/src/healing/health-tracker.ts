@@ -11,7 +11,9 @@ export interface MemberObservation {
   readonly isActive: boolean;
   /** True if the member answers Raft's heartbeats, but stores no new entries. */
   readonly isStalled?: boolean | undefined;
-  /** True if the member needs no snapshot, has the same effect hash as the leader, and has no CORRUPT alarm. */
+  /**
+   * True if the member needs no snapshot, has the same effect hash as the leader, and has no CORRUPT alarm.
+   */
   readonly isConsistent: boolean;
 }
 
@@ -27,13 +29,19 @@ interface HealthHistory {
   readonly health: MemberHealth;
   readonly unresponsiveSince: number | undefined;
   readonly stableSince: number | undefined;
-  /** The number of the member's process start in its last report. A change means that the member has restarted. */
+  /**
+   * The number of the member's process start in its last report. A change means that the member has
+   * restarted.
+   */
   readonly incarnation: number | undefined;
 }
 
 const UNKNOWN_HEALTH: MemberHealth = { isHealthy: false, unresponsiveMs: undefined, stableMs: 0 };
 
-/** Derives the health of each member from consecutive health surveys, in which the leader asks all members for a report. Time without surveys counts neither as stable nor as unresponsive. */
+/**
+ * Derives the health of each member from consecutive health surveys, in which the leader asks all members for
+ * a report. Time without surveys counts neither as stable nor as unresponsive.
+ */
 export class HealthTracker {
   #histories = new Map<MemberId, HealthHistory>();
   #lastSurvey: SurveyResult | undefined;
@@ -63,7 +71,8 @@ export class HealthTracker {
       const cannotParticipate = report !== undefined && (!isActive || isStalled === true || report.isStuck);
       const isUnresponsive = isUnreachable || cannotParticipate;
       const isHealthy = report?.isServing === true && !isUnresponsive && isConsistent;
-      // Under load no follower is ever fully caught up. So a member counts as keeping up if it has applied everything that the leader had applied at the previous survey.
+      // Under load no follower is ever fully caught up. So a member counts as keeping up if it has applied
+      // everything that the leader had applied at the previous survey.
       const keepsUp = isHealthy && report.applied >= (previousSurvey ?? survey).applied;
       const isSameIncarnation = previousHistory?.incarnation === report?.incarnation;
       const unresponsiveSince = isUnresponsive ? (previousHistory?.unresponsiveSince ?? endedAt) : undefined;
@@ -96,7 +105,10 @@ export class HealthTracker {
  * so Raft considers it active.
  */
 export class LogStalls {
-  /** For each member whose log is behind: the last index that it has stored (`synced`), and since when that index is unchanged. */
+  /**
+   * For each member whose log is behind: the last index that it has stored (`synced`), and since when that
+   * index is unchanged.
+   */
   #laggingLogs = new Map<MemberId, { readonly synced: number; readonly since: number }>();
   #lastRecordedAt = 0;
 

@@ -107,7 +107,8 @@ export function runHistoryFromReports(
 ): QueryResponses["runHistory"] {
   const hasRunAnswers = reports.map(({ hasRun }) => hasRun[hexId(ownMemberId)]);
   if (hasRunAnswers.includes(true)) return "has-run";
-  if (reports.some(({ founders: initialMembers }) => initialMembers?.includes(ownMemberId))) return "has-founded";
+  if (reports.some(({ founders: initialMembers }) => initialMembers?.includes(ownMemberId)))
+    return "has-founded";
   return hasRunAnswers.includes(false) ? "never-ran" : "unknown";
 }
 
@@ -125,7 +126,11 @@ export function sendHealMessage(
   return requestOnBootstrapSubject(peerAccess, member, message, decodeHealMessage, timeoutMs);
 }
 
-/** Returns the leader notices (the messages in which a member says who leads) of all members on the connected brokers. It doesn't stop at the first notice, because the quickest member may have lost contact with its leader. */
+/**
+ * Returns the leader notices (the messages in which a member says who leads) of all members on the connected
+ * brokers. It doesn't stop at the first notice, because the quickest member may have lost contact with its
+ * leader.
+ */
 export async function collectNotices({
   transport,
   subjects,
@@ -149,7 +154,9 @@ export async function collectNotices({
     });
   });
   if (notices.size === 0) return [];
-  // Ask for the notices on a private inbox. A leader notice can make a member quarantine its data, so the notice must come from a trusted sender. Only members may publish to a member's inbox, whereas all services may publish on the common leader subject.
+  // Ask for the notices on a private inbox. A leader notice can make a member quarantine its data, so the
+  // notice must come from a trusted sender. Only members may publish to a member's inbox, whereas all
+  // services may publish on the common leader subject.
   const inbox = transport.openInbox(onNotice);
   transport.publish(subjects.leader, EMPTY_BYTES, { reply: inbox.subject });
   await pause(COLLECT_NOTICES_MS, clock);

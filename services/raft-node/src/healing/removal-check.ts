@@ -30,7 +30,8 @@ export class RemovalCheck {
     const leader = this.dependencies.leader();
     const receivedBytes =
       leader === undefined || leader === this.options.memberId ? undefined : receivedBytesOf(leader);
-    if (leader !== undefined && receivedBytes !== this.#bytesFromLeaderAtLastTick) this.#lastContactAt = clock.now();
+    if (leader !== undefined && receivedBytes !== this.#bytesFromLeaderAtLastTick)
+      this.#lastContactAt = clock.now();
     this.#bytesFromLeaderAtLastTick = receivedBytes ?? 0;
     if (clock.now() - this.#lastContactAt < LEADER_SILENCE_BEFORE_CHECK_MS) return;
     this.#lastContactAt = clock.now();

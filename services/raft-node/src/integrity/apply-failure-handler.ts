@@ -13,13 +13,22 @@ import type { ResponseFailedReport, ApplyFailureReport } from "../messages/appli
  */
 const RETRY_MS = 1000;
 
-/** Handles a log entry that this member's applier can't apply. The member sends a failure report to the leader, which appends the reports of all members to the Raft log. The member also looks for a peer that has applied the entry, in order to fetch a snapshot from that peer. */
+/**
+ * Handles a log entry that this member's applier can't apply. The member sends a failure report to the
+ * leader, which appends the reports of all members to the Raft log. The member also looks for a peer that has
+ * applied the entry, in order to fetch a snapshot from that peer.
+ */
 export class ApplyFailureHandler {
-  /** The entry that this member can't apply, and the failure report that still has to be appended to the log. */
+  /**
+   * The entry that this member can't apply, and the failure report that still has to be appended to the log.
+   */
   #blockingEntry: { readonly index: number; readonly report: ApplyReport | undefined } | undefined;
   /** The number of requests that were skipped because no member could apply them. */
   #voidedRequestCount = 0;
-  /** When this leader last tried each action. An action is the proposal of a failure report, or a leadership transfer to a certain member. */
+  /**
+   * When this leader last tried each action. An action is the proposal of a failure report, or a leadership
+   * transfer to a certain member.
+   */
   readonly #lastAttemptAt = new Map<string, number>();
   /**
    * The voters that have applied the failing entry, in the order in which this leader will try to transfer
@@ -63,7 +72,11 @@ export class ApplyFailureHandler {
     return [...activeAlarms, { type: "corrupt", memberId }];
   }
 
-  /** The fields that this member adds to each heartbeat response while it is blocked at an entry that it can't apply. They hold its failure report for the log, and a request for the leader's effect hash at that entry. The leader's reply shows whether the leader has applied the entry. */
+  /**
+   * The fields that this member adds to each heartbeat response while it is blocked at an entry that it can't
+   * apply. They hold its failure report for the log, and a request for the leader's effect hash at that
+   * entry. The leader's reply shows whether the leader has applied the entry.
+   */
   get integrityReport(): IntegrityMessage {
     if (this.#blockingEntry === undefined) return {};
     const { index, report } = this.#blockingEntry;
@@ -107,7 +120,11 @@ export class ApplyFailureHandler {
 
   receiveReport(from: MemberId, { applyReport, effects }: IntegrityMessage): void {
     if (applyReport !== undefined && this.#isLeader) this.#proposeReport(applyReport);
-    if (effects !== undefined && this.#blockingEntry !== undefined && effects.index >= this.#blockingEntry.index)
+    if (
+      effects !== undefined &&
+      this.#blockingEntry !== undefined &&
+      effects.index >= this.#blockingEntry.index
+    )
       this.#onEntryAppliedElsewhere(from);
   }
 
@@ -140,7 +157,11 @@ export class ApplyFailureHandler {
     this.#transferToNextTarget();
   }
 
-  /** Tries to transfer the leadership to the next voter that has applied the failing entry. The voters are tried round-robin, because a transfer can fail: an entry that this leader hasn't applied yet may have removed the target, and a removed voter doesn't campaign. */
+  /**
+   * Tries to transfer the leadership to the next voter that has applied the failing entry. The voters are
+   * tried round-robin, because a transfer can fail: an entry that this leader hasn't applied yet may have
+   * removed the target, and a removed voter doesn't campaign.
+   */
   #transferToNextTarget(): void {
     const { raft, logger } = this.dependencies;
     const [target] = this.#transferTargets;

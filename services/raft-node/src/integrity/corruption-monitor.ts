@@ -14,7 +14,10 @@ export interface CorruptionMonitorOptions {
   readonly memberId: MemberId;
   /** The number of this process start, which increases with each start of the member. */
   readonly incarnation: number;
-  /** How a CORRUPT alarm ends. With "manual", the alarm stays until an operator disarms it, even if the member is healthy again. */
+  /**
+   * How a CORRUPT alarm ends. With "manual", the alarm stays until an operator disarms it, even if the member
+   * is healthy again.
+   */
   readonly alarmClearing: AlarmClearing;
 }
 
@@ -40,12 +43,18 @@ const HASH_DISPUTE_TIMEOUT_MS = 3000;
 /** The member id in a CORRUPT alarm when the hashes differ and no majority agrees. */
 const HASH_DISPUTE_MEMBER_ID = 0n;
 
-/** Tracks which members are corrupt. The leader finds them by comparing effect hashes. A member that detects its own corruption also reports it before it exits. The leader notifies corrupt members that don't know of their corruption yet, and keeps the CORRUPT alarms in the log up to date. */
+/**
+ * Tracks which members are corrupt. The leader finds them by comparing effect hashes. A member that detects
+ * its own corruption also reports it before it exits. The leader notifies corrupt members that don't know of
+ * their corruption yet, and keeps the CORRUPT alarms in the log up to date.
+ */
 export class CorruptionMonitor {
   readonly #effectHistory = new EffectHistory();
   readonly #comparison: EffectComparison;
   readonly #corruptMembers = new Map<MemberId, Corruption>();
-  /** The newest known incarnation (the number of the process start) of each member, taken from its messages. */
+  /**
+   * The newest known incarnation (the number of the process start) of each member, taken from its messages.
+   */
   readonly #incarnations = new Map<MemberId, number>();
   /** The members whose hash has matched this member's hash since this member became leader. */
   readonly #consistentMembers = new Set<MemberId>();
@@ -72,7 +81,10 @@ export class CorruptionMonitor {
     this.#comparison = new EffectComparison(options, { history: this.#effectHistory });
   }
 
-  /** The applied index and its effect hash, which are sent with heartbeat responses. `undefined` while the state is incomplete and must be replaced by a snapshot. */
+  /**
+   * The applied index and its effect hash, which are sent with heartbeat responses. `undefined` while the
+   * state is incomplete and must be replaced by a snapshot.
+   */
   get digest(): EffectDigest | undefined {
     return this.dependencies.view().raft.isStateIntact ? this.#effectHistory.newest : undefined;
   }
@@ -186,7 +198,8 @@ export class CorruptionMonitor {
 
   #compare(from: MemberId, digest: EffectDigest): void {
     if (this.#leaderTerm === undefined) return;
-    // A different hash doesn't mean corruption while the member's match index is below the index of the hash. The member may have applied writes that this leader lacks. Raft detects that case itself.
+    // A different hash doesn't mean corruption while the member's match index is below the index of the hash.
+    // The member may have applied writes that this leader lacks. Raft detects that case itself.
     if (
       this.#effectHistory.at(digest.index)?.hash !== digest.hash &&
       this.#isMatchIndexBelow(from, digest.index)
@@ -267,10 +280,14 @@ export class CorruptionMonitor {
     if (this.#isProposing) return;
     const members = membersOf(raft.configuration);
     const alarmedIds = this.#corruptAlarmMemberIds();
-    const memberIdsNeedingAlarm: bigint[] = [...this.#corruptMembers.keys()].filter((id) => members.includes(id));
+    const memberIdsNeedingAlarm: bigint[] = [...this.#corruptMembers.keys()].filter((id) =>
+      members.includes(id),
+    );
     if (this.#mismatchState === "stopped") memberIdsNeedingAlarm.push(HASH_DISPUTE_MEMBER_ID);
     const requests = [
-      ...memberIdsNeedingAlarm.filter((id) => !alarmedIds.includes(id)).map((id) => alarmRequest("activate", id)),
+      ...memberIdsNeedingAlarm
+        .filter((id) => !alarmedIds.includes(id))
+        .map((id) => alarmRequest("activate", id)),
       ...alarmedIds
         .filter((id) => this.#isAlarmObsolete(id, raft))
         .map((id) => alarmRequest("deactivate", id)),

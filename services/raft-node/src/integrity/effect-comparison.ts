@@ -66,7 +66,11 @@ export class EffectComparison {
     return agrees;
   }
 
-  /** Removes and returns the reported hashes that can be compared now. Each was reported for an index that this member had not applied at the time, but has applied since. The caller must pass them to `compare` again. */
+  /**
+   * Removes and returns the reported hashes that can be compared now. Each was reported for an index that
+   * this member had not applied at the time, but has applied since. The caller must pass them to `compare`
+   * again.
+   */
   takeComparable(): readonly (readonly [MemberId, EffectDigest])[] {
     if (this.#hashesAheadOfOwnIndex.size === 0) return [];
     const comparableDigests = [...this.#hashesAheadOfOwnIndex].filter(
@@ -100,7 +104,10 @@ export class EffectComparison {
   }
 }
 
-/** How many of the newest effect hashes are kept; a power of two. That is enough to check any responsive member, because the applied indexes of such members differ by far less. */
+/**
+ * How many of the newest effect hashes are kept; a power of two. That is enough to check any responsive
+ * member, because the applied indexes of such members differ by far less.
+ */
 const HASHES_KEPT = 16_384;
 
 /** The effect hashes of the newest applied entries, to compare with those of other members. */

@@ -143,7 +143,11 @@ export class HashCheck {
       requestHashes(members, kind, range, this.dependencies, timeoutMs, (hashes) => {
         const verdict = judgeHashes(this.dependencies.view().raft.configuration.incoming, hashes);
         hasComparedTwoHashes ||= hashes.size > 1;
-        onCompared({ verdict, unchecked: members.filter((member) => !hashes.has(member)), isCompared: hasComparedTwoHashes });
+        onCompared({
+          verdict,
+          unchecked: members.filter((member) => !hashes.has(member)),
+          isCompared: hasComparedTwoHashes,
+        });
       });
     };
     compareHashes("hash-state", (stateComparison) => {
@@ -178,7 +182,8 @@ export type HashKind = "hash-kv" | "hash-state";
 /**
  * Requests the hash of one range of revisions from members, each on its maintenance subject.
  *
- * @param done Called once, with the hashes that cover exactly `range`. A member's hash is missing if the member is unreachable, hasn't applied the revision yet, or has compacted further.
+ * @param done Called once, with the hashes that cover exactly `range`. A member's hash is missing if the
+ *   member is unreachable, hasn't applied the revision yet, or has compacted further.
  */
 export function requestHashes(
   members: readonly MemberId[],

@@ -9,7 +9,10 @@ export type HashVerdict =
   /** Hashes differ, and no majority is known to have the same hash. */
   | { readonly kind: "undecided" };
 
-/** Finds the members whose hash differs from the majority's hash. Only voters count for the majority. A member whose hash is unknown counts neither as agreeing nor as differing. */
+/**
+ * Finds the members whose hash differs from the majority's hash. Only voters count for the majority. A member
+ * whose hash is unknown counts neither as agreeing nor as differing.
+ */
 export function judgeHashes(voters: readonly MemberId[], hashes: ReadonlyMap<MemberId, number>): HashVerdict {
   if (new Set(hashes.values()).size <= 1) return { kind: "equal" };
   const voterCountByHash = new Map<number, number>();

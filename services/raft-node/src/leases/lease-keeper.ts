@@ -77,7 +77,10 @@ export interface LeaseKeeperOptions {
    * minute.
    */
   readonly checkpointEveryMs?: number | undefined;
-  /** The log index after which a disaster recovery may have lost writes. Leases that were granted up to this index can't be renewed. See `lossIndexOf`. Default: no write was lost. */
+  /**
+   * The log index after which a disaster recovery may have lost writes. Leases that were granted up to this
+   * index can't be renewed. See `lossIndexOf`. Default: no write was lost.
+   */
   readonly lossIndex?: number | undefined;
 }
 
@@ -103,7 +106,9 @@ const EXPIRIES_PER_SCAN_MAX = 500;
  * apply. Clients' writes can be applied between these entries.
  */
 const EXPIRIES_PER_ENTRY_MAX = 100;
-/** The maximum number of checkpoints (remaining TTLs, written to the log) in one periodic scan of the leases. */
+/**
+ * The maximum number of checkpoints (remaining TTLs, written to the log) in one periodic scan of the leases.
+ */
 const CHECKPOINTS_PER_SCAN_MAX = 1000;
 
 /**
@@ -148,7 +153,10 @@ export class LeaseKeeper {
   readonly #expiringLeases = new Set<LeaseId>();
   /** Renewals that arrived after the lease's deadline. They are answered once the lease has been deleted. */
   readonly #lateRenewals = new Map<LeaseId, LeaseWaiter[]>();
-  /** The leases whose checkpoint (persisted remaining TTL) is being cleared, with the renewals that wait for that. */
+  /**
+   * The leases whose checkpoint (persisted remaining TTL) is being cleared, with the renewals that wait for
+   * that.
+   */
   readonly #checkpointResets = new Map<LeaseId, CheckpointReset>();
   /** The callbacks that wait for the applier to list the keys of a lease, by query id. */
   readonly #leaseKeysCallbacks = new Map<number, (keys: EncodedLeaseKeys) => void>();
@@ -199,7 +207,8 @@ export class LeaseKeeper {
     if (leaderTerm !== this.#leaderTerm) this.#demote();
     this.#leaderTerm = leaderTerm;
     if (leaderTerm === undefined || !established || this.#hasRequestedLeaseList) return;
-    // An entry of the current term is committed, and so are all entries of earlier leaders. So the applier's list of leases is complete once it has applied the commit index.
+    // An entry of the current term is committed, and so are all entries of earlier leaders. So the applier's
+    // list of leases is complete once it has applied the commit index.
     this.#hasRequestedLeaseList = true;
     this.dependencies.applier.tell({ kind: "lease-list", term, minIndex: commit });
   }
@@ -257,7 +266,10 @@ export class LeaseKeeper {
       if (!this.#isWithinElectionTimeout(batch.arrivedAt)) this.#refuse(batch, "not-confirmed");
       else if (batch.index! > this.#appliedPosition.index && !(mayAnswerEarly && this.#canAnswerEarly(batch)))
         this.#confirmedBatches.push(batch);
-      else batch.queries.forEach((query, positionInBatch) => this.#serveQuery({ batch, position: positionInBatch }, query));
+      else
+        batch.queries.forEach((query, positionInBatch) =>
+          this.#serveQuery({ batch, position: positionInBatch }, query),
+        );
     }
     if (this.#confirmedBatches.length === 0 || this.#isEarlyAnswerTimerSet) return;
     this.#isEarlyAnswerTimerSet = true;
@@ -296,7 +308,9 @@ export class LeaseKeeper {
 
   #keepAlive(waiter: LeaseWaiter, id: LeaseId): void {
     const lease = this.#lessor.find(id);
-    // A lease can't be renewed if it was granted before a recovery that lost writes. Keys that the holder has deleted may be back, so the holder is told that the lease has ended. The lease's keys stay until its deadline, because a holder at the lost site may still rely on them.
+    // A lease can't be renewed if it was granted before a recovery that lost writes. Keys that the holder has
+    // deleted may be back, so the holder is told that the lease has ended. The lease's keys stay until its
+    // deadline, because a holder at the lost site may still rely on them.
     if (lease === undefined || lease.sequence <= (this.options.lossIndex || -1))
       return this.#settleRenewal(waiter, id, 0);
     if (this.#expiringLeases.has(id) || lease.deadline <= waiter.batch.arrivedAt) {
@@ -377,14 +391,16 @@ export class LeaseKeeper {
     const expireNextLeases = (): void =>
       this.#expireOverdueLeases(term, isEntryFull ? countMax - overdueLeases.length : 0);
     this.#confirmLeadership(term, (readIndex) => {
-      if (term === this.#leaderTerm) this.#expire(overdueLeases, now, readIndex !== undefined, expireNextLeases);
+      if (term === this.#leaderTerm)
+        this.#expire(overdueLeases, now, readIndex !== undefined, expireNextLeases);
     });
   }
 
   /**
    * Proposes the expiry of overdue leases, after a heartbeat round has checked this member's leadership.
    *
-   * @param foundOverdueAt When the leases were found to be overdue. The heartbeat round began after that time.
+   * @param foundOverdueAt When the leases were found to be overdue. The heartbeat round began after that
+   *   time.
    */
   #expire(
     overdueLeases: readonly LeaseView[],

@@ -1,7 +1,10 @@
 import type { Logger } from "@quorate/telemetry";
 
 export interface LeaseLimitOptions {
-  /** How many leases fit into the configured memory limit. Exceeding this number only causes a warning, because the process can survive it. */
+  /**
+   * How many leases fit into the configured memory limit. Exceeding this number only causes a warning,
+   * because the process can survive it.
+   */
   readonly advisedLeasesMax: number;
   /** The hard limit: how many leases fit into the memory of the container or machine. */
   readonly max: number;

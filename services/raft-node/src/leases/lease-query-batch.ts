@@ -7,7 +7,10 @@ import { encodeResults, encodeRefusalResponse } from "../messages/node-responses
 export class LeaseQueryBatch {
   readonly #results: Result[];
   #missingResultCount: number;
-  /** The read index: the log index that must be applied before the queries are answered. `undefined` until a quorum has confirmed the leadership. */
+  /**
+   * The read index: the log index that must be applied before the queries are answered. `undefined` until a
+   * quorum has confirmed the leadership.
+   */
   index: LogIndex | undefined;
 
   constructor(

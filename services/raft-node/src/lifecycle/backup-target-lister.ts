@@ -3,12 +3,19 @@ import { asError, messageOf, type Clock } from "@quorate/base";
 import type { QueryResponses } from "@quorate/lifecycle";
 import { findLastBackup } from "../startup/restore/last-backup";
 
-/** How long a caller waits for a listing of the backup target. After that the listing continues in the background. A hanging blob store must not keep the starting member from noticing a cluster that it could join. */
+/**
+ * How long a caller waits for a listing of the backup target. After that the listing continues in the
+ * background. A hanging blob store must not keep the starting member from noticing a cluster that it could
+ * join.
+ */
 const LISTING_WAIT_MS = 2000;
 /** The pause between two listings. */
 const LISTING_INTERVAL_MS = 2000;
 
-/** Lists the backups in `--backup-target`, so that an initial member without data can tell whether a cluster has run before. Listing needs no encryption key, because the id of a backup contains its time. */
+/**
+ * Lists the backups in `--backup-target`, so that an initial member without data can tell whether a cluster
+ * has run before. Listing needs no encryption key, because the id of a backup contains its time.
+ */
 export class BackupTargetLister implements Disposable {
   /** The result of the last listing that has ended. */
   last: QueryResponses["backups"] | undefined;
@@ -68,7 +75,11 @@ async function listBackupIds({ target, cluster }: { target: string; cluster: str
 }
 
 const BACKUP_VARIABLE_PATTERN = /^BACKUP_(AWS_\w+|(?:HTTPS?|NO)_PROXY|(?:https?|no)_proxy)$/;
-/** Matches the environment variables that configure only the connection, not the credentials. Any other `BACKUP_` variable may give the backup target its own credentials. The standard AWS key variables must then be unset, because they would take priority. */
+/**
+ * Matches the environment variables that configure only the connection, not the credentials. Any other
+ * `BACKUP_` variable may give the backup target its own credentials. The standard AWS key variables must then
+ * be unset, because they would take priority.
+ */
 const CONNECTION_VARIABLE_PATTERN = /proxy$|^AWS_(CA_BUNDLE|ENDPOINT_URL(_S3)?|(DEFAULT_)?REGION)$/i;
 const CREDENTIAL_VARIABLES = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
 

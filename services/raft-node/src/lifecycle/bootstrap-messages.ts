@@ -5,9 +5,14 @@ import * as z from "zod";
 import { BOOTSTRAP_AGREEMENT_SCHEMA } from "@quorate/member-directory";
 import { tryParseJsonMessage } from "../messages/parse-json-message";
 
-/** The query that an initial member sends to the others during bootstrap. `asker` is the sender's id. `hasBegun` is true if the sender has already agreed to bootstrap, or has data. */
+/**
+ * The query that an initial member sends to the others during bootstrap. `asker` is the sender's id.
+ * `hasBegun` is true if the sender has already agreed to bootstrap, or has data.
+ */
 export const BOOTSTRAP_QUERY = z.object({ asker: ID, hasBegun: z.boolean() });
-/** The schema of a summary of a member's data. `mark` is a nonce that distinguishes clusters with the same id. */
+/**
+ * The schema of a summary of a member's data. `mark` is a nonce that distinguishes clusters with the same id.
+ */
 const COPY_SUMMARY = z.object({
   clusterId: ID,
   mark: z.number().optional(),
@@ -23,7 +28,10 @@ const BOOTSTRAP_RESPONSE = z.discriminatedUnion("state", [
     /** The ids of the members in the responder's `--initial-cluster-without`. */
     without: z.array(ID).default([]),
     hasInitialBackup: z.boolean().optional(),
-    /** Set while the responder has not confirmed that its `--backup-target` holds no backups of an earlier cluster. */
+    /**
+     * Set while the responder has not confirmed that its `--backup-target` holds no backups of an earlier
+     * cluster.
+     */
     awaitsTarget: z.boolean().optional(),
   }),
   BOOTSTRAP_AGREEMENT_SCHEMA.partial().extend({ state: z.literal("begun"), copy: COPY_SUMMARY.optional() }),

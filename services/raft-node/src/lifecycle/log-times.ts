@@ -21,7 +21,10 @@ import * as z from "zod";
 
 const LOG_TIMES_FILE = "log-times.json";
 export const LOG_TIMES_FORMAT = 1;
-/** How many recorded log ends the file keeps. For an entry that is older than all of them, the estimated write time is later than the real one. That errs on the safe side: no write is discarded by mistake. */
+/**
+ * How many recorded log ends the file keeps. For an entry that is older than all of them, the estimated write
+ * time is later than the real one. That errs on the safe side: no write is discarded by mistake.
+ */
 const RECORDED_LOG_ENDS_MAX = 32;
 const LOG_TIME_SCHEMA = z.object({ term: z.int(), index: z.int(), by: z.number() });
 const LOG_TIMES_FILE_SPEC = {
@@ -83,7 +86,8 @@ export async function recordStart(
       ? earlierTimes
       : withLogTime(earlierTimes, { term, index: start.index }, anchorModifiedAt);
   const starts = appendStart(earlierStarts, start);
-  // Ignore a failed write, because a member with a full disk must still start. The only effect on its log entries is that their estimated write times are later than the real ones.
+  // Ignore a failed write, because a member with a full disk must still start. The only effect on its log
+  // entries is that their estimated write times are later than the real ones.
   await replaceFileAsync(
     join(nodeDir, LOG_TIMES_FILE),
     formatStoredJson(LOG_TIMES_FILE_SPEC, { directoryId, times, starts }),

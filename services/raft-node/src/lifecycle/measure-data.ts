@@ -55,10 +55,13 @@ export function summarizeOwnData(
   const { last, position, fromRevision, identity, isLearner, membership } = copy;
   const { lacksFork, writes, lastWrite } = copy.sinceFork!;
   const { earliest, latest = 0, isCovered } = newestWrite(timeline.spans ?? [], position.revision);
-  // Estimate an upper bound for the time of the last write. The timeline file may lack that write, because it is saved only after some seconds. Then use the modification time of the anchor file (`anchoredAt`). That time may be too late, because the file also changes at each start and election.
+  // Estimate an upper bound for the time of the last write. The timeline file may lack that write, because it
+  // is saved only after some seconds. Then use the modification time of the anchor file (`anchoredAt`). That
+  // time may be too late, because the file also changes at each start and election.
   const isLastWriteInTimeline = isCovered && writes !== "without-revision";
   const upperBound = isLastWriteInTimeline ? latest : Math.max(latest, anchoredAt);
-  // The log ends that were recorded at each start can give a tighter bound. Don't go below the timeline's earliest time for the write, because this member's clock may be behind the leader's.
+  // The log ends that were recorded at each start can give a tighter bound. Don't go below the timeline's
+  // earliest time for the write, because this member's clock may be behind the leader's.
   const boundFromRecordedLogEnds = Math.max(
     earliest,
     (lastWrite && findWriteTimeBound(logTimes, lastWrite)) ?? Infinity,

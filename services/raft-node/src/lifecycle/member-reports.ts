@@ -24,7 +24,8 @@ export async function queryMemberReports(
     EMPTY_BYTES,
     RESPONSE_TIMEOUT_MS,
   );
-  const firstStatus = leaderNotice && (await queryNodeStatus(decodeLeaderNotice(leaderNotice).sender, brokerAccess));
+  const firstStatus =
+    leaderNotice && (await queryNodeStatus(decodeLeaderNotice(leaderNotice).sender, brokerAccess));
   const ids = new Set([...(firstStatus?.members ?? []).map(({ id }) => id), ...knownMembers]);
   const responses = await Promise.all([...ids].map((id) => queryNodeStatus(id, brokerAccess)));
   return responses.filter((status) => status !== undefined);

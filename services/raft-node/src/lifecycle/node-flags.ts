@@ -6,7 +6,11 @@ import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { ParsedNodeOptions, NodeOptions } from "../options";
 
-/** With `--auto-heal`, how long the only initial member waits for other members before it bootstraps a new cluster. The member may just have lost its data, and no operator watches such a start. The wait lets any members that have joined the old cluster make themselves known. */
+/**
+ * With `--auto-heal`, how long the only initial member waits for other members before it bootstraps a new
+ * cluster. The member may just have lost its data, and no operator watches such a start. The wait lets any
+ * members that have joined the old cluster make themselves known.
+ */
 const SOLE_MEMBER_WAIT_MS = 3500;
 
 /**
@@ -39,7 +43,8 @@ export function toLifecycleFlags(options: ParsedNodeOptions): Flags {
       .filter((initialMember) => excludedNames.includes(initialMember.name))
       .map(({ id }) => id),
     hasInitialBackup: options.initialBackup !== undefined,
-    // If `--initial-backup` is restored from the backup target, the check of that backup also covers the target's other backups. So the target needs no separate check.
+    // If `--initial-backup` is restored from the backup target, the check of that backup also covers the
+    // target's other backups. So the target needs no separate check.
     backupTarget: restoresFromTarget(options) ? undefined : backupTarget,
     ignoreBackupsUntil: ignoreBackupsUntil === undefined ? undefined : Date.parse(ignoreBackupsUntil),
     joinWaitMs: options.brokerWaitMs,
@@ -61,7 +66,10 @@ export function restoresFromTarget({
   );
 }
 
-/** Returns a canonical form of a blob store's address, for comparison. `locateBlobStore` is not used here, because it would load the S3 SDK and read the SDK's files. A member that has data needs neither. */
+/**
+ * Returns a canonical form of a blob store's address, for comparison. `locateBlobStore` is not used here,
+ * because it would load the S3 SDK and read the SDK's files. A member that has data needs neither.
+ */
 function canonicalStoreAddress(address: string): string {
   const url = URL.parse(address);
   if (url?.protocol !== "s3:")
@@ -94,7 +102,12 @@ export function resolveNodeOptions(
   };
 }
 
-/** Returns what an empty data directory means under these options: bootstrap a new cluster ("found"), a member that was just added ("added"), or lost data ("lost"). As in etcd, the initial cluster state "existing" means a member that was just added. But together with `--member-id`, "existing" means a member that has run before and lost its data. */
+/**
+ * Returns what an empty data directory means under these options: bootstrap a new cluster ("found"), a member
+ * that was just added ("added"), or lost data ("lost"). As in etcd, the initial cluster state "existing"
+ * means a member that was just added. But together with `--member-id`, "existing" means a member that has run
+ * before and lost its data.
+ */
 function interpretEmptyDirectory({
   initialClusterState: state,
   givenIds,

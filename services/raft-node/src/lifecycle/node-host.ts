@@ -99,7 +99,8 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
    * Runs the startup steps, and resolves once the raft-node may open its data.
    *
    * @throws {StartRefusedError}
-   * @throws {MemberAlreadyRunningError} The start was refused, and the real cause is that another process already runs as this member.
+   * @throws {MemberAlreadyRunningError} The start was refused, and the real cause is that another process
+   *   already runs as this member.
    */
   async start(): Promise<Run> {
     try {
@@ -310,7 +311,8 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   /**
    * Restores `--initial-backup` into the staging directory `directory`.
    *
-   * @returns False if a volume with data was mounted as the data directory during the restore. The restored data must then not be installed.
+   * @returns False if a volume with data was mounted as the data directory during the restore. The restored
+   *   data must then not be installed.
    */
   protected async stageBackup(directory: string): Promise<boolean> {
     const options = { ...this.options, seedPeerUrls: this.flags().seedPeerUrls };
@@ -359,7 +361,8 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   async #connectionFor(id: bigint | undefined): Promise<PeerAccess> {
-    // A broker can restrict a login to one member id only for a standalone raft-node. So only such a raft-node needs a connection per id. Any other process uses a single connection.
+    // A broker can restrict a login to one member id only for a standalone raft-node. So only such a
+    // raft-node needs a connection per id. Any other process uses a single connection.
     const loginId = this.flags().isSeparateNode ? id : undefined;
     const access = this.#connections.get(loginId) ?? (await this.logIn(loginId));
     this.#connections.set(loginId, access);

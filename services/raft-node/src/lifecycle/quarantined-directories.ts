@@ -28,7 +28,11 @@ export class QuarantinedDirectories {
     });
   }
 
-  /** The writes that exist only in the quarantined directories. If a directory was removed, its writes are left out only from a later call on. That is because the directories are checked asynchronously, so that a hanging disk doesn't block the thread. */
+  /**
+   * The writes that exist only in the quarantined directories. If a directory was removed, its writes are
+   * left out only from a later call on. That is because the directories are checked asynchronously, so that a
+   * hanging disk doesn't block the thread.
+   */
   get writes(): readonly KeptWrites[] {
     if (this.clock.now() < this.#nextCheckAt) return this.#quarantinedWrites;
     this.#nextCheckAt = this.clock.now() + CHECK_EVERY_MS;

@@ -25,13 +25,19 @@ import { reanchor } from "../startup/force-new-cluster/force-new-cluster";
 import { planInPlaceRecovery } from "../startup/force-new-cluster/plan-new-cluster";
 import { toLogOwnerAndEnd } from "./measure-data";
 
-/** The outcome of an in-place recovery, which moves a member's existing data into a new cluster. If `obstacle` is set, the requested recovery was dropped for that reason. */
+/**
+ * The outcome of an in-place recovery, which moves a member's existing data into a new cluster. If `obstacle`
+ * is set, the requested recovery was dropped for that reason.
+ */
 export type InPlaceOutcome = {
   readonly intent: RecoveryIntent;
   readonly obstacle: IntentObstacle | undefined;
 };
 
-/** Access to the files that an in-place recovery needs, apart from the Raft log and the member record (`lifecycle.json`). Simulation tests keep these files in memory. */
+/**
+ * Access to the files that an in-place recovery needs, apart from the Raft log and the member record
+ * (`lifecycle.json`). Simulation tests keep these files in memory.
+ */
 export interface InPlaceFiles {
   /** Reads the recovery intent: the stored request to recover. */
   readIntent(): RecoveryIntent | undefined;
@@ -84,7 +90,8 @@ export async function applyRecoveryIntent(
   tokenKey = generateTokenKey(),
 ): Promise<InPlaceOutcome | undefined> {
   let record = recordStore.read();
-  // A recovery intent (the request to recover) can be stored in the member record or in a file of its own. The one in the record takes priority, because its recovery may be half done.
+  // A recovery intent (the request to recover) can be stored in the member record or in a file of its own.
+  // The one in the record takes priority, because its recovery may be half done.
   const storedIntent = storedRecoveryIntent(record);
   const recoveryIntent = storedIntent ?? files.readIntent();
   if (recoveryIntent === undefined) return undefined;

@@ -1,6 +1,9 @@
 import { flushLogs } from "@quorate/telemetry";
 
-/** A copy of the environment variables at the start of the process. The copy is needed because some variables, such as systemd's, are later removed from `process.env`. */
+/**
+ * A copy of the environment variables at the start of the process. The copy is needed because some variables,
+ * such as systemd's, are later removed from `process.env`.
+ */
 const ORIGINAL_ENVIRONMENT = { ...process.env };
 
 /**

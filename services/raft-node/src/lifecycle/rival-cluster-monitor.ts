@@ -55,7 +55,8 @@ export interface RunningMemberHost extends Pick<LifecycleHost, "flags" | "write"
   /**
    * Probes the brokers at the peer URLs of other members, and returns their server info.
    *
-   * @param connected The peer URLs to skip, because their members have just answered over an existing connection.
+   * @param connected The peer URLs to skip, because their members have just answered over an existing
+   *   connection.
    */
   probeBrokers?(
     peerUrls: readonly string[],
@@ -70,7 +71,10 @@ export interface RunningMemberHost extends Pick<LifecycleHost, "flags" | "write"
   announceClone?(peerUrl: string): void;
   /** Whether a clone (a cluster started from a copy of the same data) has announced itself recently. */
   hasCloneAnnouncedItself?(): boolean;
-  /** Sends a report on this cluster's state to a member of a rival cluster (another cluster of the same name), at this peer URL. */
+  /**
+   * Sends a report on this cluster's state to a member of a rival cluster (another cluster of the same name),
+   * at this peer URL.
+   */
   sendSideReport?(peerUrl: string, report: SideReport): void;
 }
 
@@ -106,27 +110,44 @@ export interface RivalClusterMonitorDependencies extends PeerAccess {
   readonly isMissingRestoredMembers?: () => boolean;
   /** Called when the process must restart and repeat its startup decisions. */
   readonly restart: () => void;
-  /** Called when the member may not keep running, so that the process must exit. `text` explains the reason to the operator. */
+  /**
+   * Called when the member may not keep running, so that the process must exit. `text` explains the reason to
+   * the operator.
+   */
   readonly refused: (text: string) => void;
 }
 
 const CHECK_INTERVAL_MS = 1000;
-/** While a member has a leader, only every tenth periodic check probes for other clusters. The first `STARTUP_CHECKS` checks all probe, because the brokers are still finding each other then. */
+/**
+ * While a member has a leader, only every tenth periodic check probes for other clusters. The first
+ * `STARTUP_CHECKS` checks all probe, because the brokers are still finding each other then.
+ */
 const CHECKS_PER_ROUTINE_PROBE = 10;
 /** How many of the first periodic checks all probe for other clusters. */
 const STARTUP_CHECKS = 3;
-/** Replaces `STARTUP_CHECKS` while members are missing after a restore: 600 checks are ten minutes. The missing members may have been restored from a different backup, and would then form a rival cluster. */
+/**
+ * Replaces `STARTUP_CHECKS` while members are missing after a restore: 600 checks are ten minutes. The
+ * missing members may have been restored from a different backup, and would then form a rival cluster.
+ */
 const STARTUP_CHECKS_AFTER_RESTORE = 600;
 /**
  * How long a member must be without a leader before it reports quorum loss. Much longer than an election
  * takes.
  */
 const QUORUM_LOSS_AFTER_MS = 10_000;
-/** After a recovery, how long the new cluster waits for a report from the old cluster that it replaces. If the old cluster still has a leader, it probes for other clusters and sends its report within this time. */
+/**
+ * After a recovery, how long the new cluster waits for a report from the old cluster that it replaces. If the
+ * old cluster still has a leader, it probes for other clusters and sends its report within this time.
+ */
 const OLD_CLUSTER_REPORT_WAIT_MS = (CHECKS_PER_ROUTINE_PROBE + 3) * CHECK_INTERVAL_MS;
 const SAME_WARNING_INTERVAL_MS = 60_000;
 
-/** Watches for other clusters of the same name while a member runs: a cluster that a recovery created, a clone started from copied data, or a split brain. The monitor collects facts and passes them to the pure function `review`. It then carries out that function's decision. It also answers the initial members that ask about this member's data. */
+/**
+ * Watches for other clusters of the same name while a member runs: a cluster that a recovery created, a clone
+ * started from copied data, or a split brain. The monitor collects facts and passes them to the pure function
+ * `review`. It then carries out that function's decision. It also answers the initial members that ask about
+ * this member's data.
+ */
 export class RivalClusterMonitor implements Disposable {
   /**
    * The advice for the operator on how to restore a majority. Set while this member has been without a leader
@@ -197,7 +218,11 @@ export class RivalClusterMonitor implements Disposable {
     return { writes: this.dependencies.writes(), record: this.#memberRecord };
   }
 
-  /** The cluster's current lineage. Its field `outlived` lists the recoveries that became void because this cluster kept accepting writes. That field changes while the member runs, so it is taken from the member record. */
+  /**
+   * The cluster's current lineage. Its field `outlived` lists the recoveries that became void because this
+   * cluster kept accepting writes. That field changes while the member runs, so it is taken from the member
+   * record.
+   */
   get #lineage(): Lineage {
     const { lineage } = this.options;
     const stored = this.#memberRecord.lineage;
@@ -237,7 +262,12 @@ export class RivalClusterMonitor implements Disposable {
     throw new Error("a failover or quorate recover has replaced this member's cluster");
   }
 
-  /** Briefly keeps a newly recovered cluster from serving while the old cluster still runs. The old cluster may have kept accepting writes. In that case the recovery can cancel itself, but only as long as the new cluster has no client writes. Without this fence, one write from a client that knows both clusters' addresses would cause a split brain. */
+  /**
+   * Briefly keeps a newly recovered cluster from serving while the old cluster still runs. The old cluster
+   * may have kept accepting writes. In that case the recovery can cancel itself, but only as long as the new
+   * cluster has no client writes. Without this fence, one write from a client that knows both clusters'
+   * addresses would cause a split brain.
+   */
   async fenceWhileOldClusterRuns(): Promise<void> {
     const { host, clock } = this.dependencies;
     if (!isUnusedSinceRecovery(this.#writesAndRecord)) return;
@@ -283,7 +313,8 @@ export class RivalClusterMonitor implements Disposable {
       this.dependencies.mayBeReplaced?.() !== true;
     const isMissingRestoredMembers = this.dependencies.isMissingRestoredMembers?.() === true;
     const isRoutineCheck =
-      hasLeaderAndNoRivalSigns && checkNumber > (isMissingRestoredMembers ? STARTUP_CHECKS_AFTER_RESTORE : STARTUP_CHECKS);
+      hasLeaderAndNoRivalSigns &&
+      checkNumber > (isMissingRestoredMembers ? STARTUP_CHECKS_AFTER_RESTORE : STARTUP_CHECKS);
     if (isRoutineCheck && checkNumber % CHECKS_PER_ROUTINE_PROBE !== 0) return;
     const shouldQueryVoters = clock.now() >= this.#nextLeaderlessLogAt;
     const pendingNotices = collectNotices(this.dependencies);
@@ -298,7 +329,11 @@ export class RivalClusterMonitor implements Disposable {
       shouldQueryVoters ? this.#bootstrapPeers.queryAll() : undefined,
     ]);
     if (this.#isDisposed) return;
-    const reviewInput = this.#reviewInput({ notices, ...brokerProbes, ...(initialMembers && { initialMembers }) });
+    const reviewInput = this.#reviewInput({
+      notices,
+      ...brokerProbes,
+      ...(initialMembers && { initialMembers }),
+    });
     await this.#reviewAndAct(reviewInput);
     if (shouldQueryVoters && !this.#isDisposed) this.#logLeaderless(reviewInput);
   }
@@ -342,7 +377,9 @@ export class RivalClusterMonitor implements Disposable {
     this.#nextOtherClusterLogAt = now + SAME_WARNING_INTERVAL_MS;
     logger.error(`TWO CLUSTERS: ${otherClusterText(otherCluster)}`, {
       other: otherCluster.url,
-      remedy: remedyText(remedyForOtherCluster(otherCluster, { name: reviewInput.flags.name, dataDir: host.dataDirOption })),
+      remedy: remedyText(
+        remedyForOtherCluster(otherCluster, { name: reviewInput.flags.name, dataDir: host.dataDirOption }),
+      ),
     });
   }
 
@@ -362,7 +399,8 @@ export class RivalClusterMonitor implements Disposable {
     const { logger, status, clock, host, standbySite } = this.dependencies;
     this.#nextLeaderlessLogAt = clock.now() + SAME_WARNING_INTERVAL_MS;
     const { empty: emptyVoters, unresponsive: unresponsiveVoters, copies } = observeVoters(reviewInput);
-    // Don't give the usual advice for a quorum loss right after a restore. In that situation the first majority comes about when the other members start with empty disks.
+    // Don't give the usual advice for a quorum loss right after a restore. In that situation the first
+    // majority comes about when the other members start with empty disks.
     if (isFreshRestore(reviewInput)) {
       const remedy = remedyText({ kind: "start-after-restore", members: unresponsiveVoters });
       if (this.otherCluster === undefined)
@@ -374,7 +412,8 @@ export class RivalClusterMonitor implements Disposable {
       kind: "restore-majority",
       at: location,
       standbySite: standbySite(),
-      // A member that still waits for the data of a recovered cluster has only the old cluster's member list. Its unresponsive voters are out of date, so leave them out of the advice.
+      // A member that still waits for the data of a recovered cluster has only the old cluster's member list.
+      // Its unresponsive voters are out of date, so leave them out of the advice.
       silent: reviewInput.writes.isUnused ? undefined : unresponsiveVoters,
     };
     const neverStartedVoterProblem = unstartedVoterProblem(
@@ -416,7 +455,10 @@ export class RivalClusterMonitor implements Disposable {
   }
 
   #peerUrls(): string[] {
-    return urlsToProbeForOtherClusters({ record: this.#memberRecord, members: this.dependencies.status().members });
+    return urlsToProbeForOtherClusters({
+      record: this.#memberRecord,
+      members: this.dependencies.status().members,
+    });
   }
 
   #ownCopyStatus(): CopyStatus {

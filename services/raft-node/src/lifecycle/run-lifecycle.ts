@@ -25,14 +25,23 @@ import {
 } from "@quorate/lifecycle";
 import type { Logger } from "@quorate/telemetry";
 
-/** The disk and network operations of a starting member. `NodeHost` is the real implementation. The simulation tests have their own. */
+/**
+ * The disk and network operations of a starting member. `NodeHost` is the real implementation. The simulation
+ * tests have their own.
+ */
 export interface LifecycleHost {
   flags(): Flags;
   /** Reads the state of the data directory, and changes nothing. */
   readDirectory(): DiskState;
-  /** Returns new random values, such as ids. The function `decide`, which chooses each startup step, is pure and can't generate them itself. */
+  /**
+   * Returns new random values, such as ids. The function `decide`, which chooses each startup step, is pure
+   * and can't generate them itself.
+   */
   generateRandomValues(): RandomIds;
-  /** Performs a query that the startup logic (`decide`) needs. Returns an object that holds the response under the query's name. */
+  /**
+   * Performs a query that the startup logic (`decide`) needs. Returns an object that holds the response under
+   * the query's name.
+   */
   query(question: HostQuery): Promise<Partial<QueryResponses>>;
   /** Completes pending work on the data directory, such as a recovery or a quarantine. */
   finish(work: UnfinishedWork): Promise<void>;
@@ -73,7 +82,10 @@ export class StartRefusedError extends Error {
   }
 }
 
-/** For this long after its start, a member logs no advice, and doesn't log the waits that are normal during startup. */
+/**
+ * For this long after its start, a member logs no advice, and doesn't log the waits that are normal during
+ * startup.
+ */
 const QUIET_PERIOD_MS = 10_000;
 const SAME_LOG_LINE_INTERVAL_MS = 30_000;
 /** The minimum time between two log lines with different texts. */
@@ -104,7 +116,11 @@ export async function runLifecycle(
     // electing a leader.
     const advice = remedy && isPastQuietPeriod ? { remedy: remedyText(remedy) } : undefined;
     const line = `${text} ${advice?.remedy}`;
-    if (elapsedMs - lastLogged.at < (line === lastLogged.line ? SAME_LOG_LINE_INTERVAL_MS : LOG_INTERVAL_MS_MIN)) return;
+    if (
+      elapsedMs - lastLogged.at <
+      (line === lastLogged.line ? SAME_LOG_LINE_INTERVAL_MS : LOG_INTERVAL_MS_MIN)
+    )
+      return;
     lastLogged = { line, at: elapsedMs };
     logger.warn(text, advice);
   };
@@ -138,7 +154,8 @@ export async function runLifecycle(
         connectedAt = clock.now();
         // Keep the brokers' server info. It doesn't depend on this connection, and fetching it is slow if a
         // peer's machine is off.
-        queryResponses = queryResponses.serverInfos === undefined ? {} : { serverInfos: queryResponses.serverInfos };
+        queryResponses =
+          queryResponses.serverInfos === undefined ? {} : { serverInfos: queryResponses.serverInfos };
         break;
       case "finish":
         await host.finish(step.work);

@@ -22,7 +22,10 @@ const SURVEY_SCHEMA = z.object({
 });
 
 export interface RunningSurvey {
-  /** The status of the raft-node that was asked, followed by the statuses of all other members that it could reach. */
+  /**
+   * The status of the raft-node that was asked, followed by the statuses of all other members that it could
+   * reach.
+   */
   readonly statuses: readonly NodeStatus[];
   /** When the member's newest revision was written. */
   readonly writtenAt?: number | undefined;

@@ -21,7 +21,9 @@ export type StoppedMemberSurvey = SurveyResponse & {
 /**
  * Converts the status of a running member into the description that `quorate recover` needs.
  *
- * @param record The member record of the local raft-node, which has collected the statuses. The record's lineage is valid for the other members too, because the local broker reaches only members of its own cluster.
+ * @param record The member record of the local raft-node, which has collected the statuses. The record's
+ *   lineage is valid for the other members too, because the local broker reaches only members of its own
+ *   cluster.
  */
 export function surveyFromStatus(
   status: NodeStatus,

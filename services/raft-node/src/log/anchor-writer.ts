@@ -4,7 +4,10 @@ import type { Anchor, LogPosition, LogStorage, LogWrite } from "@quorate/storage
 import type { InitialAnchor } from "../messages/log-writer-messages";
 
 export interface AnchorWriterOptions {
-  /** How long the anchor file may lag behind the log, in milliseconds. The file is written when this limit or `lagEntriesMax` is reached. */
+  /**
+   * How long the anchor file may lag behind the log, in milliseconds. The file is written when this limit or
+   * `lagEntriesMax` is reached.
+   */
   readonly lagMsMax: number;
   /** By how many entries the anchor file may lag behind the log. */
   readonly lagEntriesMax: number;
@@ -51,7 +54,9 @@ export class AnchorWriter {
     this.#vote = initialAnchor.vote;
     this.#repairTarget = initialAnchor.repairTarget;
     this.#write();
-    // The log counts the member's starts (its incarnation number). If the log has lost the record of a start, only the anchor file has the right count from then on. In that case write both slots (copies) of the anchor file, so that the loss of one slot can't make a number repeat.
+    // The log counts the member's starts (its incarnation number). If the log has lost the record of a start,
+    // only the anchor file has the right count from then on. In that case write both slots (copies) of the
+    // anchor file, so that the loss of one slot can't make a number repeat.
     if (initialAnchor.incarnation > storage.start.incarnation) this.#write();
     if (!storage.start.anchored) storage.markAnchored();
   }

@@ -51,7 +51,11 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
     if (intervalMs === undefined) return;
     new Scrub(
       { database: "log", intervalMs },
-      { ...dependencies, createPass: () => new LogScrubPass(storage), estimateBytes: () => storage.sizeBytes() },
+      {
+        ...dependencies,
+        createPass: () => new LogScrubPass(storage),
+        estimateBytes: () => storage.sizeBytes(),
+      },
     );
   }
 

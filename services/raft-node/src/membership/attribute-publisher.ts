@@ -15,7 +15,10 @@ const RESPONSE_TIMEOUT_MS = 2000;
  */
 export class AttributePublisher {
   #needsPublishing = false;
-  /** The leaders that have not answered a publish request yet. This is a set and not a single flag, so that an unanswered request to a dead leader doesn't delay the request to the next leader. */
+  /**
+   * The leaders that have not answered a publish request yet. This is a set and not a single flag, so that an
+   * unanswered request to a dead leader doesn't delay the request to the next leader.
+   */
   readonly #awaitedLeaders = new Set<MemberId>();
 
   constructor(
@@ -36,7 +39,8 @@ export class AttributePublisher {
     const { self } = this.options;
     const isMember = membership.members.some(({ id }) => id === self.id);
     this.#needsPublishing = isMember && !isPublished(this.#publishChange, membership);
-    // The leader accepts one membership change at a time, so it may have refused the last request. A change was just applied, so try again now.
+    // The leader accepts one membership change at a time, so it may have refused the last request. A change
+    // was just applied, so try again now.
     this.tick();
   }
 

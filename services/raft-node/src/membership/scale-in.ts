@@ -8,14 +8,20 @@ type Member = Pick<NodeMember, "id" | "name">;
 
 export interface ScaleInDependencies {
   readonly status: () => Pick<NodeStatus, "memberId" | "leader"> & { readonly members: readonly Member[] };
-  /** Returns the file names in the directory of `--member-files`, which has one file for each pod that should be a member. */
+  /**
+   * Returns the file names in the directory of `--member-files`, which has one file for each pod that should
+   * be a member.
+   */
   readonly files: () => Promise<readonly string[]>;
   /**
    * Asks Kubernetes for the StatefulSet's desired replica count. `undefined` if the member has no Kubernetes
    * service account.
    */
   readonly replicas: (() => Promise<number>) | undefined;
-  /** Asks the leader once to remove a member. With `ifSilent`, the leader removes the member only if it is unresponsive. The leader never removes a voter that the majority needs. */
+  /**
+   * Asks the leader once to remove a member. With `ifSilent`, the leader removes the member only if it is
+   * unresponsive. The leader never removes a voter that the majority needs.
+   */
   readonly requestRemoval: (request: {
     readonly id: Member["id"];
     readonly ifSilent: boolean;
@@ -63,7 +69,8 @@ export class ScaleIn implements AsyncDisposable {
     const { status, requestRemoval, clock, logger } = this.dependencies;
     const { memberId: id } = status();
     const deadline = clock.now() + LEAVE_TIMEOUT_MS;
-    // The member list also shows whether the removal has succeeded. The leader's response may be lost, because the other members disconnect from a member that they have removed.
+    // The member list also shows whether the removal has succeeded. The leader's response may be lost,
+    // because the other members disconnect from a member that they have removed.
     const isMember = (): boolean => status().members.some((member) => member.id === id);
     // Fetch the replica count anew before each attempt. The count from before the stop may be out of date,
     // and the operator may scale up again while this member waits.
@@ -97,7 +104,8 @@ export class ScaleIn implements AsyncDisposable {
   async #findMembersWithoutPod(): Promise<readonly Member[]> {
     const { memberId, leader, members } = this.dependencies.status();
     if (leader !== memberId) return [];
-    // Consider only the members that are named like the StatefulSet's pods. Other members were added by hand, and must stay.
+    // Consider only the members that are named like the StatefulSet's pods. Other members were added by hand,
+    // and must stay.
     const podMembers = members.filter(
       ({ name }) => parsePodName(name).set === parsePodName(this.name).set && parsePodName(name).ordinal >= 0,
     );
@@ -111,7 +119,9 @@ export class ScaleIn implements AsyncDisposable {
     if (!hasFile(this.name)) return [];
     // Pods that `kubectl scale` has added have no member files, so keep the pods below the last known replica
     // count.
-    return podMembers.filter(({ name }) => !hasFile(name) && parsePodName(name).ordinal >= this.#replicaCount);
+    return podMembers.filter(
+      ({ name }) => !hasFile(name) && parsePodName(name).ordinal >= this.#replicaCount,
+    );
   }
 
   async #refreshReplicas(): Promise<void> {

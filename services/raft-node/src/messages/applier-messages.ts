@@ -49,7 +49,10 @@ export type ApplierMessage =
   | ResponsePartsMessage
   /** Gives the buffer of a large response back to the applier's pool, after the response was sent. */
   | { readonly kind: "memory"; readonly memory: ArrayBuffer }
-  /** Sets how much detail about applied events the applier reports from now on. These reports become the feed for the watch fan-outs. */
+  /**
+   * Sets how much detail about applied events the applier reports from now on. These reports become the feed
+   * for the watch fan-outs.
+   */
   | { readonly kind: "feed"; readonly mode: FeedMode }
   /**
    * The watch fan-out in this process needs the events from this revision on, even if a compaction covers
@@ -80,7 +83,9 @@ export interface EntryResponse {
 }
 
 export type ApplierReport =
-  /** Several reports in one message, in order. They are combined because each message costs a thread wake-up. */
+  /**
+   * Several reports in one message, in order. They are combined because each message costs a thread wake-up.
+   */
   | { readonly kind: "together"; readonly reports: readonly ApplierReport[] }
   /** A batch was applied. `leases` has the changes of leases since the last report. */
   | {
@@ -165,7 +170,10 @@ export type FeedReport =
       readonly batch: Uint8Array | undefined;
       /** True if the events in `batch` lack their previous key-values. */
       readonly withoutPrevious: boolean;
-      /** The tracing contexts of the writes in `batch`, by revision. They are sent even to fan-outs that have no watchers, because a later watcher may read these events from the history. */
+      /**
+       * The tracing contexts of the writes in `batch`, by revision. They are sent even to fan-outs that have
+       * no watchers, because a later watcher may read these events from the history.
+       */
       readonly traces?: RevisionTraces | undefined;
     }
   | { readonly kind: "history-answer"; readonly id: number; readonly bytes: Uint8Array };
@@ -175,13 +183,19 @@ export interface PendingResponse {
   readonly index: LogIndex;
   /** The member id to put into the header of the response. */
   readonly answerAs: RespondAs;
-  /** True if the gateway is short of memory. Large responses then stay at this member, and the gateway fetches them later. See `ProposeRequest`. */
+  /**
+   * True if the gateway is short of memory. Large responses then stay at this member, and the gateway fetches
+   * them later. See `ProposeRequest`.
+   */
   readonly leavesUnread?: boolean | undefined;
 }
 
 export type ApplyMessage = Extract<ApplierMessage, { kind: "apply" }>;
 
-/** Asks the applier to encode the first `wantedParts` parts of a large response. If `wantedParts` is 0, the applier keeps the response for a later request. If it is `undefined`, the applier drops the response. */
+/**
+ * Asks the applier to encode the first `wantedParts` parts of a large response. If `wantedParts` is 0, the
+ * applier keeps the response for a later request. If it is `undefined`, the applier drops the response.
+ */
 export interface ResponsePartsMessage {
   readonly kind: "answer-parts";
   readonly id: bigint;
@@ -233,7 +247,10 @@ export type ApplyFailureReport =
       readonly kind: "apply-held";
       readonly index: number;
       readonly report: ApplyReport | undefined;
-      /** The last index that the applier has read beyond the failing entry, without applying it. See Raft's input `apply-paused`. */
+      /**
+       * The last index that the applier has read beyond the failing entry, without applying it. See Raft's
+       * input `apply-paused`.
+       */
       readonly readUpTo: number;
       /** The number of voter changes between the applied index and `readUpTo`. */
       readonly changes: number;
@@ -243,7 +260,10 @@ export type ApplyFailureReport =
    * later entries again.
    */
   | { readonly kind: "apply-resumed" }
-  /** The entry at `index` was applied without its `count` failing requests. Every member skips the same requests. */
+  /**
+   * The entry at `index` was applied without its `count` failing requests. Every member skips the same
+   * requests.
+   */
   | { readonly kind: "requests-voided"; readonly index: number; readonly count: number };
 
 /**

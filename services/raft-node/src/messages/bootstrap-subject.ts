@@ -1,7 +1,9 @@
 /**
- * The protocols that share a member's bootstrap subject, `Subjects.bootstrap`. "founders" is the protocol of the initial members.
+ * The protocols that share a member's bootstrap subject, `Subjects.bootstrap`. "founders" is the protocol of
+ * the initial members.
  *
- * The requests are JSON without a common type tag, and must stay readable for members of release 0.4.0. So the dispatcher in this file recognizes each protocol by the request's fields.
+ * The requests are JSON without a common type tag, and must stay readable for members of release 0.4.0. So
+ * the dispatcher in this file recognizes each protocol by the request's fields.
  */
 import { utf8 } from "@quorate/base";
 import { jsonWithIds } from "@quorate/storage";
@@ -78,7 +80,10 @@ function subscribe(transport: Transport, subject: string): Dispatcher {
   return { listeners, unsubscribe: () => subscription.unsubscribe() };
 }
 
-/** Detects a request's protocol from its fields. "founders" is the protocol of the initial members. It includes the ballots that members exchange while they take over an etcd cluster's data. */
+/**
+ * Detects a request's protocol from its fields. "founders" is the protocol of the initial members. It
+ * includes the ballots that members exchange while they take over an etcd cluster's data.
+ */
 function detectProtocol(fields: Record<string, unknown>): Protocol {
   if ("handover" in fields) return "handover";
   if ("question" in fields) return "witness";

@@ -1,7 +1,10 @@
 import type { EntryId, MemberId, Term, Configuration, Entry, HardState, LogIndex } from "@quorate/raft";
 import type { LogCompacted, LogWrite } from "@quorate/storage";
 
-/** Reports that a scrub (a background scan) has read one of the two databases completely, and has found no corruption. */
+/**
+ * Reports that a scrub (a background scan) has read one of the two databases completely, and has found no
+ * corruption.
+ */
 export interface ScrubReport {
   readonly kind: "scrubbed";
   readonly database: "state" | "log";
@@ -35,7 +38,10 @@ export interface LogWriterBegin extends Omit<InitialAnchor, "term" | "vote"> {
   readonly hardState: HardState;
 }
 
-/** The log writer's response to `begin`. The incarnation (the number of this process start) is now on disk, so other members can distinguish this start from earlier ones. */
+/**
+ * The log writer's response to `begin`. The incarnation (the number of this process start) is now on disk, so
+ * other members can distinguish this start from earlier ones.
+ */
 export interface LogWriterBegun {
   readonly kind: "begun";
 }

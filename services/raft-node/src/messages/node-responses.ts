@@ -13,5 +13,8 @@ export function internalFailure(detail: string): Result {
   return { ok: false, failure: { code: "internal", detail } };
 }
 
-/** The result for a request whose deadline has passed. The requester has given up by then. The result is sent only so that the bookkeeping for the pending request is freed. */
+/**
+ * The result for a request whose deadline has passed. The requester has given up by then. The result is sent
+ * only so that the bookkeeping for the pending request is freed.
+ */
 export const TIMED_OUT_RESULT = internalFailure("not done in time");

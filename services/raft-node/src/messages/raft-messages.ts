@@ -37,7 +37,10 @@ export type RaftMessage =
    */
   | {
       readonly kind: "propose";
-      /** If set, the proposal is accepted even if too many entries wait to be applied. That is needed for a proposal that unblocks the applier, such as the report of an entry that fails to apply. */
+      /**
+       * If set, the proposal is accepted even if too many entries wait to be applied. That is needed for a
+       * proposal that unblocks the applier, such as the report of an entry that fails to apply.
+       */
       readonly bypassesBacklogLimit?: true;
       readonly expectedTerm: Term;
       readonly data: Uint8Array;
@@ -89,7 +92,10 @@ export type RaftMessage =
     >
   | { readonly kind: "snapshot-failed"; readonly transfer: number };
 
-/** The applier's reports about snapshot and backup chunks. They go to the components that transfer the chunks, and not to the Raft loop. */
+/**
+ * The applier's reports about snapshot and backup chunks. They go to the components that transfer the chunks,
+ * and not to the Raft loop.
+ */
 export type FetcherReport = Extract<
   ApplierReport,
   { kind: "snapshot-chunk" | "backup-chunk" | "snapshot-written" | "snapshot-rejected" }
@@ -113,7 +119,10 @@ export interface Requester {
   readonly span: RequestSteps | undefined;
   /** The member id to put into the header of the response. */
   readonly answerAs?: RespondAs;
-  /** True if the gateway is short of memory. Large responses then stay at this member, and the gateway fetches them later. See `ProposeRequest`. */
+  /**
+   * True if the gateway is short of memory. Large responses then stay at this member, and the gateway fetches
+   * them later. See `ProposeRequest`.
+   */
   readonly leavesUnread?: boolean | undefined;
 }
 
@@ -152,8 +161,8 @@ export interface NodeView {
 }
 
 /**
- * Builds the message with which this member itself proposes a membership change. `onOutcome` is called at most
- * once, and never if this member doesn't learn the outcome.
+ * Builds the message with which this member itself proposes a membership change. `onOutcome` is called at
+ * most once, and never if this member doesn't learn the outcome.
  */
 export function ownMembershipChange(
   change: MembershipChange,

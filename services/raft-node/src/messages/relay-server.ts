@@ -41,7 +41,10 @@ export class RelayServer {
     return id;
   }
 
-  /** Sends the response to a registered request. If `bytes` is `undefined`, the request ends without a response. */
+  /**
+   * Sends the response to a registered request. If `bytes` is `undefined`, the request ends without a
+   * response.
+   */
   respond(id: number, bytes: Uint8Array | undefined): void {
     const request = this.#pendingReplies.get(id);
     this.#pendingReplies.delete(id);

@@ -2,7 +2,10 @@ import type { LogIndex, MemberId, SnapshotHead } from "@quorate/raft";
 import type { AppliedPosition, Membership, StoreCondition } from "@quorate/state-machine";
 import type { PartRange } from "@quorate/wire";
 
-/** Messages to the applier about snapshots. The applier sends its own state to other members, and installs the state of another member. In all messages, `transfer` is the id of one snapshot or backup transfer. */
+/**
+ * Messages to the applier about snapshots. The applier sends its own state to other members, and installs the
+ * state of another member. In all messages, `transfer` is the id of one snapshot or backup transfer.
+ */
 export type SnapshotMessage =
   | { readonly kind: "snapshot-open"; readonly to: MemberId; readonly transfer: number }
   | { readonly kind: "snapshot-close"; readonly to: MemberId; readonly transfer: number }

@@ -1,8 +1,15 @@
 import type { Clock, Instant, Scheduler, Timer } from "@quorate/base";
 
-/** `Ticker.nudge` lets a tick run early, while the process is awake anyway. It does so only if this fraction of the tick interval has passed. */
+/**
+ * `Ticker.nudge` lets a tick run early, while the process is awake anyway. It does so only if this fraction
+ * of the tick interval has passed.
+ */
 const NEARLY_DUE_FRACTION = 0.9;
-/** How many tick intervals the timer waits after a call of `nudge`, which can run a tick early. The extra half interval makes up for that early tick. A follower also checks for a late heartbeat after 1.5 intervals, so both timers share one wake-up. */
+/**
+ * How many tick intervals the timer waits after a call of `nudge`, which can run a tick early. The extra half
+ * interval makes up for that early tick. A follower also checks for a late heartbeat after 1.5 intervals, so
+ * both timers share one wake-up.
+ */
 const INTERVALS_AFTER_NUDGE = 1.5;
 
 /**
@@ -35,7 +42,11 @@ export class Ticker implements Disposable {
     this.#wasNudgedInInterval = false;
   }
 
-  /** Fires the next tick now if it is nearly due. Call this while the process is awake for another reason, so that the tick needs no wake-up of its own. After a call, the timer waits longer than one interval. So if the calls are regular, they trigger all ticks and the timer never fires. */
+  /**
+   * Fires the next tick now if it is nearly due. Call this while the process is awake for another reason, so
+   * that the tick needs no wake-up of its own. After a call, the timer waits longer than one interval. So if
+   * the calls are regular, they trigger all ticks and the timer never fires.
+   */
   nudge(): void {
     this.#wasNudgedInInterval = true;
     const elapsedMs = this.dependencies.clock.now() - this.#intervalStartedAt;

@@ -2,7 +2,10 @@ import type { LogIndex } from "@quorate/raft";
 import { traceContextOf, type Span, type TraceContext, type Tracer } from "@quorate/telemetry";
 import type { Headers } from "@quorate/transport";
 
-/** The name of the first traced step of a request. "replicate" ends when a proposal is committed. "confirm" ends when a quorum has confirmed a read. */
+/**
+ * The name of the first traced step of a request. "replicate" ends when a proposal is committed. "confirm"
+ * ends when a quorum has confirmed a read.
+ */
 export type AgreementStep = "replicate" | "confirm";
 
 /** An observer that is notified of each step of a request through this node. */

@@ -5,7 +5,9 @@ import type { Headers } from "@quorate/transport";
 import { MEMBER_WAIT_STAGES, waitHeaders, type MemberWaitStage, type MemberWaits } from "@quorate/wire";
 import type { RequestSteps } from "./request-span";
 
-/** One latency histogram for each step in which a request can wait: "disk", "majority", "apply" and "read". */
+/**
+ * One latency histogram for each step in which a request can wait: "disk", "majority", "apply" and "read".
+ */
 export type WaitHistograms = Readonly<Record<MemberWaitStage, Histogram>>;
 
 export function waitHistograms(): WaitHistograms {
@@ -13,7 +15,10 @@ export function waitHistograms(): WaitHistograms {
   return Object.fromEntries(entries) as WaitHistograms;
 }
 
-/** A slow request's response carries headers with the time spent in each step. Requests faster than this get no such headers, because headers cost time on each network hop. */
+/**
+ * A slow request's response carries headers with the time spent in each step. Requests faster than this get
+ * no such headers, because headers cost time on each network hop.
+ */
 const TIMING_HEADERS_THRESHOLD_MS = 25;
 
 /**

@@ -31,7 +31,10 @@ const HISTOGRAM_CELLS = Histogram.cellCount(DISK_BUCKETS_SECONDS);
  * ignores a single slow fsync.
  */
 const RECENT_SYNC_COUNT = 15;
-/** The number of Float64 values in the shared memory: two histograms, the counters, the log's byte count, and the recent fsync durations. */
+/**
+ * The number of Float64 values in the shared memory: two histograms, the counters, the log's byte count, and
+ * the recent fsync durations.
+ */
 const TOTAL_CELLS = 2 * HISTOGRAM_CELLS + COUNTER_NAMES.length + 1 + RECENT_SYNC_COUNT;
 /** etcd's default for `--warning-apply-duration`. */
 const SLOW_APPLY_SECONDS = 0.1;

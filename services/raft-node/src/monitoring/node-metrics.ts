@@ -106,7 +106,8 @@ export function registerNodeMetrics(
   );
   registry.observe("gauge", "etcd_debugging_mvcc_keys_total", "Number of keys.", () => {
     const keyCount = meters.count("keys");
-    return keyCount < 0 ? undefined : keyCount; // -1 means that the scan after the start is still counting the keys
+    // -1 means that the scan after the start is still counting the keys.
+    return keyCount < 0 ? undefined : keyCount;
   });
   registry.observe(
     "counter",

@@ -44,7 +44,10 @@ interface PeerProbeStats {
  * machine is busy.
  */
 const MISSES_UNTIL_UNREACHABLE = 2;
-/** How many round-trip times are kept per peer. The shortest of them is the best estimate of the network's latency, because it is the least likely to include a pause of either process. */
+/**
+ * How many round-trip times are kept per peer. The shortest of them is the best estimate of the network's
+ * latency, because it is the least likely to include a pause of either process.
+ */
 const RECENT_ROUND_TRIP_COUNT = 3;
 
 /**
@@ -73,7 +76,9 @@ export class RoundTripProber implements Disposable {
   get members(): readonly { readonly id: string; readonly name: string; readonly isResponsive: boolean }[] {
     return this.dependencies.members().flatMap(({ id, name = "" }) => {
       const peerStats = this.#statsByPeerId.get(id.toString(16));
-      return peerStats === undefined ? [] : [{ id: id.toString(16), name, isResponsive: isPeerResponsive(peerStats) }];
+      return peerStats === undefined
+        ? []
+        : [{ id: id.toString(16), name, isResponsive: isPeerResponsive(peerStats) }];
     });
   }
 
@@ -86,7 +91,9 @@ export class RoundTripProber implements Disposable {
 
   /** The shortest recent round-trip time to each responsive member, in milliseconds. */
   get roundTripMsByPeer(): Record<string, number> {
-    return Object.fromEntries(this.responsiveIds.map((id) => [id, minOf(this.#statsByPeerId.get(id)!.recentMs)]));
+    return Object.fromEntries(
+      this.responsiveIds.map((id) => [id, minOf(this.#statsByPeerId.get(id)!.recentMs)]),
+    );
   }
 
   failuresTo(peerId: string): number {
@@ -117,7 +124,9 @@ export class RoundTripProber implements Disposable {
     const probedAt = clock.now();
     if (isPeerResponsive(peerStats) && probedAt - peerStats.probedAt < everyMs) return;
     peerStats.probedAt = probedAt;
-    // The probe is an empty maintenance request, because the broker's permissions let raft-nodes send each other maintenance requests. The peer refuses an empty request at once, and the refusal serves as the probe's response.
+    // The probe is an empty maintenance request, because the broker's permissions let raft-nodes send each
+    // other maintenance requests. The peer refuses an empty request at once, and the refusal serves as the
+    // probe's response.
     transport.request(subjects.node(member, "maintenance"), new Uint8Array(0), { timeoutMs }, ({ kind }) => {
       peerStats.consecutiveFailures = kind === "answer" ? 0 : peerStats.consecutiveFailures + 1;
       if (peerStats.consecutiveFailures > 0) return void (peerStats.failures += 1);

@@ -152,7 +152,8 @@ function isReady({ parts, totalBytes, complete }: LargeResponse, index: number):
 function encodePart({ parts, totalBytes }: LargeResponse, index: number): Uint8Array {
   const content = index === SIZE_ONLY_INDEX ? EMPTY_BYTES : parts[index];
   if (content !== undefined) return encodeResponsePart({ totalBytes, content });
-  // A response above `RESPONSE_BYTES_MAX` has no parts. Send its size anyway, so that the gateway can tell that the response was too large.
+  // A response above `RESPONSE_BYTES_MAX` has no parts. Send its size anyway, so that the gateway can tell
+  // that the response was too large.
   return encodeResponsePart(
     totalBytes > RESPONSE_BYTES_MAX && index === 0 ? { ...LOST_PART, totalBytes } : LOST_PART,
   );

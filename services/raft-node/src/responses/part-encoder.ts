@@ -66,9 +66,17 @@ interface OpenResponse {
   wantsSize: boolean;
 }
 
-/** How long a large response may delay the physical compaction of the revision that it reads. `idle` is the limit since the last request for a new part. `all` is the limit since the response was opened. After either limit, a compaction may abort the response. */
+/**
+ * How long a large response may delay the physical compaction of the revision that it reads. `idle` is the
+ * limit since the last request for a new part. `all` is the limit since the response was opened. After either
+ * limit, a compaction may abort the response.
+ */
 export const RESPONSE_PIN_MS = { idle: 60_000, all: 300_000 };
-/** How long a new large response delays compaction before the gateway's first request for it. The gateway first gets only the response's header, and acknowledges it within a second. So after this timeout the header was probably lost. */
+/**
+ * How long a new large response delays compaction before the gateway's first request for it. The gateway
+ * first gets only the response's header, and acknowledges it within a second. So after this timeout the
+ * header was probably lost.
+ */
 const FIRST_REQUEST_TIMEOUT_MS = 3000;
 /** A lease's keys are sent in parts if together they are larger than this. */
 const INLINE_KEYS_BYTES_MAX = 256 * 1024;
@@ -93,7 +101,10 @@ const STEP_PAUSE_MS = 1;
 export class PartEncoder {
   #nextId: bigint;
   readonly #openResponses = new Map<bigint, OpenResponse>();
-  /** The responses for which a gateway has requested at least one part. They share the memory budget for sorting. */
+  /**
+   * The responses for which a gateway has requested at least one part. They share the memory budget for
+   * sorting.
+   */
   readonly #startedResponses = new Set<OpenResponse>();
   /** The responses that have more parts to encode, in round-robin order. */
   readonly #responsesToEncode = new Set<OpenResponse>();
@@ -156,7 +167,8 @@ export class PartEncoder {
       return { ok: true, bytes: parts.length === 1 ? parts[0]! : Buffer.concat(parts) };
     }
     const parts: ResponseParts = this.#scanLeaseKeys(lease, () => void parts.return());
-    // The result's `bytes` must be a new empty array, because its buffer is transferred to another thread. The shared buffer of `EMPTY_BYTES` could be transferred only once.
+    // The result's `bytes` must be a new empty array, because its buffer is transferred to another thread.
+    // The shared buffer of `EMPTY_BYTES` could be transferred only once.
     return { ok: true, bytes: new Uint8Array(0), large: this.#registerResponse(parts, NO_REVISION) };
   }
 
@@ -203,7 +215,8 @@ export class PartEncoder {
       wantedParts: 0,
       wantsSize: false,
     });
-    // Announce the response before its header goes to the gateway. `LargeResponses` on the main thread then knows the response when the gateway asks for its first part.
+    // Announce the response before its header goes to the gateway. `LargeResponses` on the main thread then
+    // knows the response when the gateway asks for its first part.
     reports.tell({ kind: "answer-parts", id, parts: [], totalBytes: 0, complete: false });
     return id;
   }
@@ -255,7 +268,8 @@ export class PartEncoder {
     this.#isStepScheduled = false;
     const [response] = this.#responsesToEncode;
     if (response === undefined || this.#isPaused) return;
-    // Start the timer for the next step before encoding. The pause then runs during the work, so it doesn't slow down a response that is encoded alone.
+    // Start the timer for the next step before encoding. The pause then runs during the work, so it doesn't
+    // slow down a response that is encoded alone.
     this.#scheduleStep();
     this.#responsesToEncode.delete(response);
     const parts: Uint8Array[] = [];
@@ -276,7 +290,11 @@ export class PartEncoder {
     const { state, reports } = this.dependencies;
     if (!state.stateMachine.hasRowsAt(response.revision)) return true;
     try {
-      for (let resumesLeft = GENERATOR_CALLS_PER_STEP; resumesLeft > 0 && needsEncoding(response); resumesLeft -= 1) {
+      for (
+        let resumesLeft = GENERATOR_CALLS_PER_STEP;
+        resumesLeft > 0 && needsEncoding(response);
+        resumesLeft -= 1
+      ) {
         const { done, value } = response.parts.next();
         if (done === true) return true;
         if (typeof value === "number") response.totalBytes = value;

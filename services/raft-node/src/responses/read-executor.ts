@@ -19,11 +19,16 @@ import type { ApplierMessage, ApplierReport } from "../messages/applier-messages
 import { internalFailure, TIMED_OUT_RESULT } from "../messages/node-responses";
 
 export interface ReadExecutorOptions {
-  /** The maximum total size of the range results for one ReadRequest. This limit and `sliceRowsMax` keep reads from delaying the applier. A larger range is read in several slices. */
+  /**
+   * The maximum total size of the range results for one ReadRequest. This limit and `sliceRowsMax` keep reads
+   * from delaying the applier. A larger range is read in several slices.
+   */
   readonly sliceBytesMax: number;
   /** The maximum number of rows that the ranges of one ReadRequest may read or count. */
   readonly sliceRowsMax: number;
-  /** A higher limit than `sliceBytesMax`. It applies if the gateway only concatenates the slices of the range. */
+  /**
+   * A higher limit than `sliceBytesMax`. It applies if the gateway only concatenates the slices of the range.
+   */
   readonly largeSliceBytesMax: number;
 }
 
@@ -75,9 +80,15 @@ interface SteppedRead extends ReadJob {
  * Further multi-step reads wait.
  */
 const STEPPED_READS_MAX = 4;
-/** A request that the gateway has marked as long may contain several reads. If it has at most this many, each read is guaranteed an equal share of the request's row limit. */
+/**
+ * A request that the gateway has marked as long may contain several reads. If it has at most this many, each
+ * read is guaranteed an equal share of the request's row limit.
+ */
 const ROW_SHARING_READS_MAX = 8;
-/** For this many scheduling turns after a short read or an applied entry, the executor counts as contended. It then gives long reads smaller slices, so that they delay other work less. */
+/**
+ * For this many scheduling turns after a short read or an applied entry, the executor counts as contended. It
+ * then gives long reads smaller slices, so that they delay other work less.
+ */
 const CONTENDED_TURNS = 16;
 /** One step of a multi-step read may read this fraction of the row limit of a request (`sliceRowsMax`). */
 const ROW_LIMIT_FRACTION_PER_STEP = 1 / 4;
@@ -137,7 +148,8 @@ export class ReadExecutor {
       return void this.#execute(pendingRead);
     }
     this.#scheduleTurn();
-    if (this.#queue.size > 0 || this.#spentBudgetFraction >= ROW_LIMIT_FRACTION_PER_STEP) this.#queue.push(pendingRead);
+    if (this.#queue.size > 0 || this.#spentBudgetFraction >= ROW_LIMIT_FRACTION_PER_STEP)
+      this.#queue.push(pendingRead);
     else this.#spentBudgetFraction += this.#execute(pendingRead);
   }
 
@@ -169,11 +181,16 @@ export class ReadExecutor {
     const context = { answerAs, raftTerm: pendingRead.message.raftTerm };
     const { sliceBytesMax, largeSliceBytesMax, sliceRowsMax } = this.options;
     const byteLimit = takesLarge ? largeSliceBytesMax : sliceBytesMax;
-    // Use smaller slices only if long reads are queued while other work competes with them. Smaller slices are costly, because a range then needs more requests.
+    // Use smaller slices only if long reads are queued while other work competes with them. Smaller slices
+    // are costly, because a range then needs more requests.
     const isContended = length === "long" && this.#queue.size > 0 && this.#contendedTurnsLeft > 0;
     const rowLimit = length === "steps" || isContended ? this.#rowsPerStep : sliceRowsMax;
     const remainingBudget: RangeBudget = { bytes: byteLimit, rows: rowLimit };
-    const readJob = { pending: pendingRead, context, index: this.dependencies.state.stateMachine.position.index };
+    const readJob = {
+      pending: pendingRead,
+      context,
+      index: this.dependencies.state.stateMachine.position.index,
+    };
     const results: (Result | RangeResult)[] = [];
     // If the request has only a few long reads, each read is guaranteed some rows. Otherwise the gateway
     // might resend the last read again and again without progress.
@@ -190,7 +207,10 @@ export class ReadExecutor {
       results.push(result);
     }
     this.#reportResults(readJob, results);
-    return (rowLimit + extraRowsGranted - remainingBudget.rows) / sliceRowsMax + (byteLimit - remainingBudget.bytes) / sliceBytesMax;
+    return (
+      (rowLimit + extraRowsGranted - remainingBudget.rows) / sliceRowsMax +
+      (byteLimit - remainingBudget.bytes) / sliceBytesMax
+    );
   }
 
   get #rowsPerStep(): number {
@@ -206,7 +226,8 @@ export class ReadExecutor {
   #read(read: RawRead, job: ReadJob, budget: RangeBudget): Result | RangeResult | undefined {
     try {
       const command = decodeRead(read);
-      // A single-key lookup runs even if ranges have used up the row budget. The lookup costs less than another request from the gateway would.
+      // A single-key lookup runs even if ranges have used up the row budget. The lookup costs less than
+      // another request from the gateway would.
       if (budget.rows <= 0 && command.kind === "slice" && isSingleKey(command.request)) budget.rows = 1;
       const { stateMachine } = this.dependencies.state;
       const { reads, length, inParts } = job.pending.request;
@@ -221,7 +242,8 @@ export class ReadExecutor {
       // response, and the gateway requests it again.
       outcome.run[Symbol.dispose]();
       if (outcome.kind === "sorted-range") return this.#read(read, job, { bytes: 0, rows: 0 });
-      // A transaction that reads only single keys is sent as a short read, and the gateway doesn't resend short reads. So such a transaction can't be deferred, and is run without a row limit.
+      // A transaction that reads only single keys is sent as a short read, and the gateway doesn't resend
+      // short reads. So such a transaction can't be deferred, and is run without a row limit.
       return length === "long"
         ? DEFERRED_RESULT
         : this.#read(read, job, { bytes: this.options.sliceBytesMax, rows: Infinity });
@@ -234,7 +256,10 @@ export class ReadExecutor {
     }
   }
 
-  /** If the read asks for jobs of a work queue, picks the jobs to offer to the worker. Returns `undefined` for any other read. */
+  /**
+   * If the read asks for jobs of a work queue, picks the jobs to offer to the worker. Returns `undefined` for
+   * any other read.
+   */
   #readOfferedJobs(command: ReadCommand, bytes: Uint8Array, budget: RangeBudget): ReadOutcome | undefined {
     if (command.kind !== "slice") return undefined;
     const { state, clock } = this.dependencies;
@@ -273,13 +298,16 @@ export class ReadExecutor {
     if (this.#isPaused) return;
     const { index } = this.dependencies.state.stateMachine.position;
     this.#contendedTurnsLeft =
-      this.#hasServedShortRead || index !== this.#appliedIndexAtLastTurn ? CONTENDED_TURNS : this.#contendedTurnsLeft - 1;
+      this.#hasServedShortRead || index !== this.#appliedIndexAtLastTurn
+        ? CONTENDED_TURNS
+        : this.#contendedTurnsLeft - 1;
     this.#hasServedShortRead = false;
     this.#appliedIndexAtLastTurn = index;
     if (this.#activeSteppedReadCount < STEPPED_READS_MAX && this.#waitingSteppedReads.size > 0)
       this.#queue.push(this.#waitingSteppedReads.shift()!);
     if (this.#queue.size === 0) return;
-    // Start the timer for the next turn before reading. The pause then runs during the work, so it doesn't slow down a client that reads alone.
+    // Start the timer for the next turn before reading. The pause then runs during the work, so it doesn't
+    // slow down a client that reads alone.
     this.#scheduleTurn();
     while (this.#spentBudgetFraction < ROW_LIMIT_FRACTION_PER_STEP) {
       const queuedRead = this.#queue.shift();

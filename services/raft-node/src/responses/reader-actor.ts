@@ -22,7 +22,10 @@ export interface ReaderDependencies {
   readonly clock: Clock;
 }
 
-/** The maximum number of attempts at a read. The reader thread retries a read if entries were applied while it was reading. If all attempts fail that way, the applier is not stalled, and can answer the read itself. */
+/**
+ * The maximum number of attempts at a read. The reader thread retries a read if entries were applied while it
+ * was reading. If all attempts fail that way, the applier is not stalled, and can answer the read itself.
+ */
 const ATTEMPTS_MAX = 3;
 /** The reader's state machine has no cache, because it is created again for each read. */
 const NO_CACHE_OPTIONS = { cacheBytesMax: 0, storedBytes: 0 };
@@ -62,7 +65,8 @@ export class ReaderActor implements Actor<ReaderMessage> {
       const stateMachine = new StateMachine(NO_CACHE_OPTIONS, { view });
       const { index } = stateMachine.position;
       if (index < message.minIndex) return undefined;
-      // A large entry is applied in several steps. Leases can't be read between these steps, because they have no history from which to read the earlier state.
+      // A large entry is applied in several steps. Leases can't be read between these steps, because they
+      // have no history from which to read the earlier state.
       if (stateMachine.isUnfinished && readsLeases) return undefined;
       const reports: (ReaderReport | ResponseFailedReport)[] = [];
       const executor = new ReadExecutor(this.options, {
@@ -73,7 +77,9 @@ export class ReaderActor implements Actor<ReaderMessage> {
       });
       executor.respond(message);
       executor.pause(); // Abandon a sorted range that needs several steps. The applier answers such a read.
-      // The reader has no snapshot: it sees the newest version of each row. So its result is consistent only if nothing was applied during the read. Check the flag for a partly applied entry first, and the applied index second, because the write batch that clears the flag also advances the index.
+      // The reader has no snapshot: it sees the newest version of each row. So its result is consistent only
+      // if nothing was applied during the read. Check the flag for a partly applied entry first, and the
+      // applied index second, because the write batch that clears the flag also advances the index.
       if (isUnfinished(view) !== stateMachine.isUnfinished || loadPosition(view).index !== index) continue;
       const [report] = reports;
       return report?.kind === "read-answer" ? report : undefined;

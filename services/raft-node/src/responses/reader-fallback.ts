@@ -9,9 +9,16 @@ export interface ReaderFallbackDependencies {
   readonly scheduler: Scheduler;
 }
 
-/** While the applier applies or syncs entries: how long it may be silent before waiting reads are also sent to the reader thread. */
+/**
+ * While the applier applies or syncs entries: how long it may be silent before waiting reads are also sent to
+ * the reader thread.
+ */
 export const APPLYING_STALL_MS = 20;
-/** While the applier has no entries to apply: how long it may be silent before waiting reads are also sent to the reader thread. This limit is longer than `APPLYING_STALL_MS`, because the applier is then usually busy with reads. A second thread would only repeat that work. */
+/**
+ * While the applier has no entries to apply: how long it may be silent before waiting reads are also sent to
+ * the reader thread. This limit is longer than `APPLYING_STALL_MS`, because the applier is then usually busy
+ * with reads. A second thread would only repeat that work.
+ */
 export const READING_STALL_MS = 100;
 
 /**

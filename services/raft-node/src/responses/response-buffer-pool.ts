@@ -33,9 +33,11 @@ export class ResponseBufferPool {
    */
   readonly take = (sizeBytes: number): Uint8Array => {
     if (sizeBytes < REUSED_BYTES_MIN) return Buffer.allocUnsafeSlow(sizeBytes);
-    // Take the smallest buffer that fits. A gateway can keep a range result in its buffer without copying it only if the result fills that buffer.
+    // Take the smallest buffer that fits. A gateway can keep a range result in its buffer without copying it
+    // only if the result fills that buffer.
     const bestFitBytes = this.#freeBuffers.reduce(
-      (smallestFit, { byteLength }) => (byteLength < sizeBytes ? smallestFit : Math.min(smallestFit, byteLength)),
+      (smallestFit, { byteLength }) =>
+        byteLength < sizeBytes ? smallestFit : Math.min(smallestFit, byteLength),
       Infinity,
     );
     const index = this.#freeBuffers.findLastIndex(({ byteLength }) => byteLength === bestFitBytes);

@@ -66,7 +66,10 @@ export function listMembers(membership: Membership): NodeMember[] {
 /** The outcome of a read that is complete. */
 export type FinishedRead = Exclude<ReadOutcome, { readonly kind: "sorted-range" | "long-txn" }>;
 
-/** Encodes the outcome of a read for the gateway. For a range, only the header is encoded here. The key-values are encoded later, together with the results of the request's other reads. */
+/**
+ * Encodes the outcome of a read for the gateway. For a range, only the header is encoded here. The key-values
+ * are encoded later, together with the results of the request's other reads.
+ */
 export function encodeRead(
   encoder: ResponseEncoder,
   outcome: FinishedRead,

@@ -14,9 +14,13 @@ interface SenderWindow {
 }
 
 /**
- * Detects messages that the broker delivers twice, however late. A duplicate proposal would overwrite a newer value with an old one. Refused requests count as delivered too, because the sender retries them under a new sequence number.
+ * Detects messages that the broker delivers twice, however late. A duplicate proposal would overwrite a newer
+ * value with an old one. Refused requests count as delivered too, because the sender retries them under a new
+ * sequence number.
  *
- * A restart forgets all sequence numbers. This is safe, because each proposal names its term, and a restarted member can lead only in a later term. The member refuses proposals for earlier terms with the reason "restarted", since it may have accepted them before the restart.
+ * A restart forgets all sequence numbers. This is safe, because each proposal names its term, and a restarted
+ * member can lead only in a later term. The member refuses proposals for earlier terms with the reason
+ * "restarted", since it may have accepted them before the restart.
  */
 export class DeliveryWindow {
   readonly #senders = new Map<bigint, SenderWindow>();
@@ -58,7 +62,10 @@ export class DeliveryWindow {
     return senderWindow;
   }
 
-  /** Forgets the older half of a sender's sequence numbers. Dropping so many at once means that the costly sort is rarely needed. */
+  /**
+   * Forgets the older half of a sender's sequence numbers. Dropping so many at once means that the costly
+   * sort is rarely needed.
+   */
   #raiseFloor(senderWindow: SenderWindow): void {
     const newerHalf = [...senderWindow.delivered].sort((a, b) => a - b).slice(SEQUENCES_MAX / 2);
     senderWindow.floor = newerHalf[0]!;

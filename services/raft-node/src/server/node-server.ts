@@ -65,7 +65,10 @@ export interface NodeServerDependencies {
   readonly status: () => NodeStatus;
   /** Called with each status report of the active backup agent, as JSON. */
   readonly backupsReported?: ((json: string) => void) | undefined;
-  /** Answers a backup agent's `BackupMemoryQuery` with what this member remembers about backups (`MemberBackupMemory`). Both are JSON. */
+  /**
+   * Answers a backup agent's `BackupMemoryQuery` with what this member remembers about backups
+   * (`MemberBackupMemory`). Both are JSON.
+   */
   readonly backupMemory?: ((query: string) => string) | undefined;
   /** Called with the target of an operator's `move-leader` request, before the leadership is transferred. */
   readonly leaderChosen?: (member: MemberId) => void;
@@ -82,11 +85,17 @@ export interface NodeServerDependencies {
   readonly timeline?: { respond(json: string): string } | undefined;
   /** Handles a gateway's request for one part of a large response, and passes the part to `send`. */
   readonly responsePart: (request: ResponsePartRequest, send?: (bytes: Uint8Array) => void) => void;
-  /** A second broker connection for the parts of large responses, so that Raft's messages do not wait behind them. */
+  /**
+   * A second broker connection for the parts of large responses, so that Raft's messages do not wait behind
+   * them.
+   */
   readonly partsTransport: Transport;
   /** The applied cluster version. New entries are applied under this version or a later one. */
   readonly clusterVersion: () => number;
-  /** After a restore, the revision jumps to a higher value. Returns true while this jump is not applied yet. Until then the member serves only logins. */
+  /**
+   * After a restore, the revision jumps to a higher value. Returns true while this jump is not applied yet.
+   * Until then the member serves only logins.
+   */
   readonly isRevisionJumpPending: () => boolean;
 }
 
@@ -169,13 +178,17 @@ export class NodeServer {
 
   #handleProposal(message: InboundMessage): void {
     const inProcessProposal = PROPOSALS.unpack(message);
-    const request = inProcessProposal ? toProposeRequest(inProcessProposal) : tryDecode(decodeProposeRequest, message.payload);
+    const request = inProcessProposal
+      ? toProposeRequest(inProcessProposal)
+      : tryDecode(decodeProposeRequest, message.payload);
     let staleCommands: StaleCommands | undefined = undefined;
     const requester = this.#createRequester(message, "propose", request?.gateway, () => staleCommands);
     if (request === undefined) return requester.respond(encodeMalformedRefusal());
-    // The duplicate check must come before any refusal below. If the first delivery is refused, the sender relies on the proposal having no effect. So a second delivery must not be accepted.
+    // The duplicate check must come before any refusal below. If the first delivery is refused, the sender
+    // relies on the proposal having no effect. So a second delivery must not be accepted.
     if (!this.#deliveries.recordDelivery(request.gateway, request.sequence)) return;
-    // The proposal is for a term from before this member's restart. The member may have led that term, and may have accepted an earlier delivery of the same proposal. So the outcome is unknown.
+    // The proposal is for a term from before this member's restart. The member may have led that term, and
+    // may have accepted an earlier delivery of the same proposal. So the outcome is unknown.
     if (request.expectedTerm <= this.options.startTerm) return this.#refuse(requester, "restarted");
     const clusterVersion = this.dependencies.clusterVersion();
     // A leader must first raise the cluster version and apply a pending revision jump. The gateway retries
@@ -184,7 +197,8 @@ export class NodeServer {
       return this.#refuse(requester, "configuration-pending");
     // A batch that the cluster version doesn't support usually comes from a gateway with a newer build than
     // some member. That member could not apply the entry.
-    if (!canAllMembersApply(request.batch, clusterVersion)) return requester.respond(encodeMalformedRefusal());
+    if (!canAllMembersApply(request.batch, clusterVersion))
+      return requester.respond(encodeMalformedRefusal());
     staleCommands = this.#findStaleCommands(request);
     const { batch, traces } = staleCommands
       ? withoutStaleCommands(request, stalePositionFilter(request.stamps!, staleCommands))
@@ -209,7 +223,10 @@ export class NodeServer {
     });
   }
 
-  /** Finds the commands that must be dropped from a proposal, because their client has abandoned them or they arrive out of order. Each of the `stamps` holds the sequence number of one client message. */
+  /**
+   * Finds the commands that must be dropped from a proposal, because their client has abandoned them or they
+   * arrive out of order. Each of the `stamps` holds the sequence number of one client message.
+   */
   #findStaleCommands({ gateway, stamps }: ProposeRequest): StaleCommands | undefined {
     let staleStampIndexes: number[] | undefined;
     stamps?.forEach((stamp, index) => {
@@ -330,7 +347,11 @@ export class NodeServer {
     getStaleCommands?: () => StaleCommands | undefined,
   ): Requester {
     const span = startRequestSpan(this.dependencies.tracer, requestKind, message.headers);
-    const requestWaitTimes = new RequestWaits(requestKind === "propose" ? "write" : "read", span, this.dependencies);
+    const requestWaitTimes = new RequestWaits(
+      requestKind === "propose" ? "write" : "read",
+      span,
+      this.dependencies,
+    );
     const clientWithQueuedRequests = readBacklogClient(message.headers);
     if (gatewayId !== undefined && clientWithQueuedRequests !== undefined)
       this.#batchLimit.recordBacklog(gatewayId, clientWithQueuedRequests, this.dependencies.clock.now());
@@ -338,7 +359,9 @@ export class NodeServer {
       if (gatewayId === undefined) return requestWaitTimes.headers;
       const batchLimitHeaders = this.#proposalHeaders(gatewayId, requestWaitTimes);
       const staleCommands = getStaleCommands?.();
-      return staleCommands === undefined ? batchLimitHeaders : { ...batchLimitHeaders, ...staleHeaders(staleCommands) };
+      return staleCommands === undefined
+        ? batchLimitHeaders
+        : { ...batchLimitHeaders, ...staleHeaders(staleCommands) };
     };
     return { respond: this.#createResponder(message, createResponseHeaders), span: requestWaitTimes };
   }
@@ -352,7 +375,10 @@ export class NodeServer {
     return batchCostLimit < BATCH_COST.max ? { ...headers, ...batchCostHeaders(batchCostLimit) } : headers;
   }
 
-  #createResponder({ reply }: InboundMessage, createHeaders?: () => Headers | undefined): Requester["respond"] {
+  #createResponder(
+    { reply }: InboundMessage,
+    createHeaders?: () => Headers | undefined,
+  ): Requester["respond"] {
     const { transport } = this.dependencies;
     return (bytes) => {
       if (reply !== undefined) transport.publish(reply, bytes, { lasting: true, headers: createHeaders?.() });

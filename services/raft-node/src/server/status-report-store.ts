@@ -2,7 +2,10 @@ import type { Clock } from "@quorate/base";
 import { guardTelemetry } from "@quorate/telemetry";
 import type { StatusReportWithAge, StatusReport } from "@quorate/wire";
 
-/** How long a report that was created on demand is reused. This way many queries in a short time create the report only once. */
+/**
+ * How long a report that was created on demand is reused. This way many queries in a short time create the
+ * report only once.
+ */
 const ON_DEMAND_CACHE_MS = 1000;
 
 interface StatusReportLimits {
@@ -31,7 +34,11 @@ export const PRESENCE_LIMITS: StatusReportLimits = {
   charactersMax: 4096,
 };
 
-/** Stores the newest status report of each gateway and backup agent. A gateway reads the reports from here to build the cluster overview. The member acts as the go-between because these services may not message each other, but all of them may send status requests to a member. */
+/**
+ * Stores the newest status report of each gateway and backup agent. A gateway reads the reports from here to
+ * build the cluster overview. The member acts as the go-between because these services may not message each
+ * other, but all of them may send status requests to a member.
+ */
 export class StatusReportStore {
   /** The reports by sender, oldest first. */
   readonly #reportsBySender = new Map<string, { readonly note: StatusReport; readonly at: number }>();

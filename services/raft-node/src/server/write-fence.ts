@@ -17,7 +17,11 @@ export class WriteFence {
     return this.#generation;
   }
 
-  /** Returns whether the writes of one client message may enter the log. Each message also says up to which sequence number the client has abandoned its earlier writes (`givenUp`). If the message is admitted, that number is recorded, and the abandoned writes are refused from now on. */
+  /**
+   * Returns whether the writes of one client message may enter the log. Each message also says up to which
+   * sequence number the client has abandoned its earlier writes (`givenUp`). If the message is admitted, that
+   * number is recorded, and the abandoned writes are refused from now on.
+   */
   admits({ client, sequence, givenUp, generation }: StampedCommands): boolean {
     const abandonedUpTo = this.#abandonedUpTo.get(client) ?? 0;
     if (generation !== this.#generation || sequence <= abandonedUpTo) return false;

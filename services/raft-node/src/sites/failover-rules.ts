@@ -34,7 +34,8 @@ export interface FailoverPlan extends SitePlan {
 }
 
 /**
- * Returns the plan of a failover, or why it is refused. A dry run gets a plan even while the cluster is alive, because it serves as a rehearsal.
+ * Returns the plan of a failover, or why it is refused. A dry run gets a plan even while the cluster is
+ * alive, because it serves as a rehearsal.
  *
  * @param now The current time in milliseconds since 1970.
  */
@@ -64,7 +65,8 @@ export function planFailover(
     return {
       refusal: `no member of site ${siteListText} runs with whole data. Start one, or name the site that shall take over`,
     };
-  // If the cluster is alive, this must be a dry run, which rehearses the loss of all other sites. So members of other sites can't be the source (the member whose data the cluster continues with).
+  // If the cluster is alive, this must be a dry run, which rehearses the loss of all other sites. So members
+  // of other sites can't be the source (the member whose data the cluster continues with).
   const mayUseOtherSites = evidenceOfLiveCluster === undefined;
   const sourceCandidatesAtOtherSites = membership.members.filter(
     (member) => mayUseOtherSites && !siteMembers.includes(member) && votesWithItsSite(membership, member),
@@ -80,7 +82,8 @@ export function planFailover(
     };
   const unavailableSiteMembers = siteMembers.filter((member) => !runningSiteMembers.includes(member));
   const operatorMessages = [
-    evidenceOfLiveCluster !== undefined && `The cluster lives (${evidenceOfLiveCluster}), so a failover would be refused now.`,
+    evidenceOfLiveCluster !== undefined &&
+      `The cluster lives (${evidenceOfLiveCluster}), so a failover would be refused now.`,
     `Site ${siteListText} becomes the cluster: ${formatMemberNames(runningSiteMembers)}. It goes on with the data of ${sourceName}.`,
     sourceCandidatesAtOtherSites.some(({ id }) => id === sourceReport.id)
       ? `Keep ${sourceName} running until the command has finished: it has the newest writes, passes them on, and then becomes a standby.`
@@ -134,7 +137,11 @@ function findMostUpToDate(
   return healthyReports.find(({ id }) => id === newest!.memberId)!;
 }
 
-/** Infers the target site from the responding members, if the failover request names no site. The responding members need not be standbys. They can have other roles if a site was lost during a site switch, or if an earlier failover has lost the member whose data it started from. */
+/**
+ * Infers the target site from the responding members, if the failover request names no site. The responding
+ * members need not be standbys. They can have other roles if a site was lost during a site switch, or if an
+ * earlier failover has lost the member whose data it started from.
+ */
 function inferSite({ membership, reports }: SiteSurvey): string[] | SiteRefusal {
   const responsiveMembers = membership.members.filter(({ id }) => reports.some((report) => report.id === id));
   const joiningMembers = responsiveMembers.filter(
@@ -167,10 +174,15 @@ function describeLiveness({ membership, reports }: SiteSurvey): string | undefin
   return isQuorum(membership.configuration, canVote) ? "a majority of the voters runs" : undefined;
 }
 
-function describeDataLoss(sourceReport: SiteReport, { membership, reports }: SiteSurvey, now: number): string[] {
+function describeDataLoss(
+  sourceReport: SiteReport,
+  { membership, reports }: SiteSurvey,
+  now: number,
+): string[] {
   const { revision, writtenAt, hasLeader } = sourceReport;
   const newerCopies = reports.filter(
-    (report) => !hasLeader && compareLogEnds(report.last, sourceReport.last) > 0 && report.revision > revision,
+    (report) =>
+      !hasLeader && compareLogEnds(report.last, sourceReport.last) > 0 && report.revision > revision,
   );
   return [
     `May be lost: writes after revision ${revision} that have not reached ${memberNameById(membership, sourceReport.id)}; ${ageText(writtenAt, now)}.`,

@@ -11,7 +11,10 @@ export interface Placement extends StandbyFlag {
   readonly leaderPriority: number;
 }
 
-/** The member that an operator has made leader with `move-leader`, and the term in which that member then leads. */
+/**
+ * The member that an operator has made leader with `move-leader`, and the term in which that member then
+ * leads.
+ */
 export interface ChosenLeader {
   readonly id: MemberId;
   readonly term: number;
@@ -26,12 +29,18 @@ export interface PlacementAnnouncement extends Placement {
    * because a member that is down can't announce its own site.
    */
   readonly sites: Readonly<Record<string, string>>;
-  /** The target of an operator's `move-leader`. That member keeps the leadership in its term, regardless of priorities. */
+  /**
+   * The target of an operator's `move-leader`. That member keeps the leadership in its term, regardless of
+   * priorities.
+   */
   readonly chosen?: ChosenLeader | undefined;
 }
 
 const ANNOUNCE_EVERY_MS = 2000;
-/** A member's leader priority expires unless it is announced again within this time. Expiry is needed because a member that restarts without a priority sends no announcement to withdraw the old one. */
+/**
+ * A member's leader priority expires unless it is announced again within this time. Expiry is needed because
+ * a member that restarts without a priority sends no announcement to withdraw the old one.
+ */
 const PRIORITY_TTL_MS = 5 * ANNOUNCE_EVERY_MS;
 
 /**
@@ -45,7 +54,10 @@ export class Placements {
   readonly #priorities = new Map<MemberId, { readonly priority: number; readonly receivedAt: Instant }>();
   /** The target of the last `move-leader` request that this member received as the leader. */
   #chosenLeader: ChosenLeader | undefined;
-  /** The last term in which this member leads because of a `move-leader`. This can't be derived from `#chosenLeader`, because a refused `move-leader` may have overwritten that field with another member. */
+  /**
+   * The last term in which this member leads because of a `move-leader`. This can't be derived from
+   * `#chosenLeader`, because a refused `move-leader` may have overwritten that field with another member.
+   */
   #lastTermAsChosenLeader = 0;
   #announcedAt = -Infinity;
   /** True if a peer still lists this member under the site that it had before a restart. */
@@ -104,7 +116,10 @@ export class Placements {
     this.#announcedAt = -Infinity;
   }
 
-  /** Updates the sites after a membership change. Also makes the next announcement due at once, because a new member may not know this member's site yet. */
+  /**
+   * Updates the sites after a membership change. Also makes the next announcement due at once, because a new
+   * member may not know this member's site yet.
+   */
   membersChanged({ members, removed }: Pick<Membership, "members" | "removed">): void {
     for (const { id, site } of members)
       if (site !== undefined && !this.#sites.has(hexId(id))) this.#sites.set(hexId(id), site);

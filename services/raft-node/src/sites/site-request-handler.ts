@@ -69,12 +69,20 @@ const SITE_QUERY = z.object({
   kind: z.literal("site"),
   cluster: z.object({ clusterId: ID, mark: z.number().optional() }),
   /**
-   * Asks the receiver to record a proposed failover before the failover begins. The source member (whose data the cluster continues with) restarts to begin the new cluster, and may die at that moment. No other member would then know whether the new cluster exists. With the recorded proposal, the next failover can replace that cluster too.
+   * Asks the receiver to record a proposed failover before the failover begins. The source member (whose data
+   * the cluster continues with) restarts to begin the new cluster, and may die at that moment. No other
+   * member would then know whether the new cluster exists. With the recorded proposal, the next failover can
+   * replace that cluster too.
    *
-   * `seen` lists the proposals that the sender knows of. The receiver refuses if it has recorded any other proposal, so that two concurrent operators don't create two clusters.
+   * `seen` lists the proposals that the sender knows of. The receiver refuses if it has recorded any other
+   * proposal, so that two concurrent operators don't create two clusters.
    */
   proposed: z.object({ source: MEMBER_ID, clusterId: ID, seen: z.array(ID).optional() }).optional(),
-  /** Tells the source member (whose data the cluster continues with) to begin the failover. It is sent once all members have recorded the proposal. `abandoned` lists the cluster ids of earlier proposals. `sites` lists the sites that will vote. */
+  /**
+   * Tells the source member (whose data the cluster continues with) to begin the failover. It is sent once
+   * all members have recorded the proposal. `abandoned` lists the cluster ids of earlier proposals. `sites`
+   * lists the sites that will vote.
+   */
   begin: z.object({ abandoned: z.array(ID), sites: z.array(z.string()).readonly().optional() }).optional(),
 });
 
@@ -114,9 +122,16 @@ type SiteResponse = z.infer<typeof SITE_RESPONSE>;
  * until the brokers have noticed the loss.
  */
 const RESPONSE_TIMEOUT_MS = 1000;
-/** How long to wait for the source member (whose data the cluster continues with) to begin the failover. This is longer than `RESPONSE_TIMEOUT_MS`, because that member first syncs its decision to disk. */
+/**
+ * How long to wait for the source member (whose data the cluster continues with) to begin the failover. This
+ * is longer than `RESPONSE_TIMEOUT_MS`, because that member first syncs its decision to disk.
+ */
 const BEGIN_TIMEOUT_MS = 3000;
-/** The maximum number of proposed failovers that a member records. The next failover lists the proposed clusters in its lineage, in order to replace them, and a lineage has no room for more. A proposed cluster that is not listed is not replaced: it keeps its writes until an operator decides. */
+/**
+ * The maximum number of proposed failovers that a member records. The next failover lists the proposed
+ * clusters in its lineage, in order to replace them, and a lineage has no room for more. A proposed cluster
+ * that is not listed is not replaced: it keeps its writes until an operator decides.
+ */
 const PROPOSED_FAILOVERS_MAX = 2;
 /** The maximum replication lag of a standby at which a site switch is still allowed. */
 const STANDBY_LAG_MS_MAX = 1000;
@@ -180,7 +195,8 @@ export class SiteRequestHandler {
   }
 
   membershipApplied(membership: Membership): void {
-    // A failover changes the cluster id, and makes the revision jump to a higher value. Start the measurement anew, so that this jump doesn't count as replication lag.
+    // A failover changes the cluster id, and makes the revision jump to a higher value. Start the measurement
+    // anew, so that this jump doesn't count as replication lag.
     if (membership.clusterId !== this.#membership.clusterId) this.#standbyLag = new StandbyLag();
     this.#membership = membership;
   }
@@ -230,7 +246,9 @@ export class SiteRequestHandler {
     const survey = await this.#surveyMembers();
     const plan = planFailover(request, survey, wallClock());
     if ("refusal" in plan || request.dryRun) return plan;
-    const { id: sourceMemberId, offer: clusterId = 0n } = survey.reports.find(({ id }) => id === plan.sourceId)!;
+    const { id: sourceMemberId, offer: clusterId = 0n } = survey.reports.find(
+      ({ id }) => id === plan.sourceId,
+    )!;
     const knownProposals = new Set(survey.reports.flatMap((report) => report.abandoned ?? []));
     const abandonedClusterIds = [...knownProposals].filter((id) => id !== clusterId);
     const proposal = { source: sourceMemberId, clusterId, seen: abandonedClusterIds };
@@ -305,7 +323,8 @@ export class SiteRequestHandler {
     { last, revision }: SiteReport,
   ): RecoveryIntent {
     const confirmedAt = this.dependencies.wallClock();
-    // The last recovery made the revision jump. This member may not have applied that jump yet, but clients may already have seen the higher revisions.
+    // The last recovery made the revision jump. This member may not have applied that jump yet, but clients
+    // may already have seen the higher revisions.
     const highestUsedRevision = Math.max(revision, this.lineage.ancestors[0]?.nextRevision ?? 0);
     return createSourceIntent({
       clusterId,

@@ -101,7 +101,11 @@ export function planSwitch(
     sites.length === 1 && fewerVotersWarning(siteListText, newVoters.length, membership),
     faultToleranceWarning(newVoters.length),
   ].filter((note) => note !== false);
-  return { ...plan, notes: operatorMessages, change: { kind: "switch", voters: newVoters.map(({ id }) => id) } };
+  return {
+    ...plan,
+    notes: operatorMessages,
+    change: { kind: "switch", voters: newVoters.map(({ id }) => id) },
+  };
 }
 
 /**
@@ -122,7 +126,11 @@ function fewerVotersWarning(
   );
 }
 
-/** Whether the cluster can fail over, which normally requires a standby. A cluster without standbys qualifies too if it has taken no write since its last failover. That failover may have made all members voters. It must be repeatable in case the member whose data it started from is lost. */
+/**
+ * Whether the cluster can fail over, which normally requires a standby. A cluster without standbys qualifies
+ * too if it has taken no write since its last failover. That failover may have made all members voters. It
+ * must be repeatable in case the member whose data it started from is lost.
+ */
 export function hasStandbys(membership: Membership): boolean {
   return membership.isUnused === true || standbysOf(membership).length > 0;
 }

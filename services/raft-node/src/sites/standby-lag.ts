@@ -9,7 +9,10 @@ interface AppliedIndexSample {
 
 /** The list of samples is downsampled when it reaches this length. */
 const SAMPLE_COUNT_MAX = 2048;
-/** Downsampling makes a measured replication lag less exact. This is the largest error, as a fraction of the lag. */
+/**
+ * Downsampling makes a measured replication lag less exact. This is the largest error, as a fraction of the
+ * lag.
+ */
 const RELATIVE_ERROR_MAX = 0.05;
 
 /**
@@ -36,7 +39,8 @@ export class StandbyLag {
   /**
    * Returns the replication lag of a standby.
    *
-   * @param match The index of the last entry that the standby has stored. If that entry is older than all samples, the lag counts from the oldest sample.
+   * @param match The index of the last entry that the standby has stored. If that entry is older than all
+   *   samples, the lag counts from the oldest sample.
    */
   measure(match: number, now: Instant): Lag {
     const samples = this.#samples;
@@ -48,7 +52,10 @@ export class StandbyLag {
     };
   }
 
-  /** Thins out the samples, the older ones more than the newer ones. A sample is dropped if the gap that it leaves is small compared with its age. A year of samples shrinks to fewer than a thousand. */
+  /**
+   * Thins out the samples, the older ones more than the newer ones. A sample is dropped if the gap that it
+   * leaves is small compared with its age. A year of samples shrinks to fewer than a thousand.
+   */
   #downsample(now: Instant): void {
     let lastKeptSampleAt = -Infinity;
     this.#samples = this.#samples.filter(({ at }, index, all) => {

@@ -27,7 +27,11 @@ const SNAPSHOT_REQUESTS_MAX = 64;
 /** The same limit for the chunk requests of backups. */
 const BACKUP_REQUESTS_MAX = 32;
 
-/** Creates the server that sends snapshot chunks to other members. It passes each request on to the applier. The requester's id is part of the request's subject, so the broker's permissions keep anyone from forging that id. */
+/**
+ * Creates the server that sends snapshot chunks to other members. It passes each request on to the applier.
+ * The requester's id is part of the request's subject, so the broker's permissions keep anyone from forging
+ * that id.
+ */
 export function createSnapshotServer(
   { clusterId, memberId }: { readonly clusterId: bigint; readonly memberId: MemberId },
   { transport, subjects, applier, clock }: ChunkServerDependencies,
@@ -39,7 +43,8 @@ export function createSnapshotServer(
     if (requesterId === undefined || request?.clusterId !== clusterId) return;
     const { clusterId: _, ...chunkRequest } = request;
     const requestId = server.registerRequest(reply, startReadTimer(clock));
-    if (requestId !== undefined) applier.tell({ kind: "snapshot-read", id: requestId, to: requesterId, ...chunkRequest });
+    if (requestId !== undefined)
+      applier.tell({ kind: "snapshot-read", id: requestId, to: requesterId, ...chunkRequest });
   });
   return server;
 }
@@ -60,7 +65,10 @@ export function createBackupServer(
   return server;
 }
 
-/** Starts timing the read of a chunk. Returns a function that creates response headers, which state how long the read has taken. */
+/**
+ * Starts timing the read of a chunk. Returns a function that creates response headers, which state how long
+ * the read has taken.
+ */
 function startReadTimer(clock: Clock): () => Headers {
   const beganAt = clock.now();
   return () => readTimeHeaders(clock.now() - beganAt);

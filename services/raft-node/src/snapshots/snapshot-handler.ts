@@ -103,7 +103,9 @@ export class SnapshotHandler {
   }
 
   /**
-   * Returns the chunk size that divides the memory budget among all open views. Smaller chunks also save memory at the receivers, the main thread and the broker, because each of them buffers a fixed number of chunks.
+   * Returns the chunk size that divides the memory budget among all open views. Smaller chunks also save
+   * memory at the receivers, the main thread and the broker, because each of them buffers a fixed number of
+   * chunks.
    *
    * A new view doesn't wait for free budget, because one slow backup could then block a joining member.
    */
@@ -136,7 +138,14 @@ export class SnapshotHandler {
     view.request(sequence, onChunk, part);
   }
 
-  #readBackup({ id, transfer, sequence, since, sinceIndex, part }: SnapshotMessageOfKind<"backup-read">): void {
+  #readBackup({
+    id,
+    transfer,
+    sequence,
+    since,
+    sinceIndex,
+    part,
+  }: SnapshotMessageOfKind<"backup-read">): void {
     const { state, reports } = this.dependencies;
     const respond = (chunk = encodeSnapshotGone(transfer, sequence)): void =>
       reports.tell({ kind: "backup-chunk", id, chunk });
@@ -154,7 +163,10 @@ export class SnapshotHandler {
   }
 }
 
-/** Selects the rows that a backup contains. With `sinceRevision` 0 it is a full backup, and otherwise an incremental one. */
+/**
+ * Selects the rows that a backup contains. With `sinceRevision` 0 it is a full backup, and otherwise an
+ * incremental one.
+ */
 function selectBackupRows(
   { store, stateMachine }: AppliedState,
   sinceRevision: number,

@@ -141,7 +141,8 @@ export class SnapshotStaging {
     const { transfer, snapshot, rows, bytes } = incoming;
     if (rows !== summary.rows || bytes !== summary.bytes)
       return `${rows} rows of ${bytes} bytes came, and ${summary.rows} of ${summary.bytes} were sent`;
-    // The staged state must have the log position and the members that the leader announced for this snapshot.
+    // The staged state must have the log position and the members that the leader announced for this
+    // snapshot.
     const { position, membership } = this.dependencies.state.stateMachineOn(store);
     const { index, term, revision, effectHash } = position;
     if (index !== snapshot.index || term !== snapshot.term) return `it is at index ${index} of term ${term}`;

@@ -112,7 +112,8 @@ export class SnapshotView implements Disposable {
     // A valid request is never more than one flow-control window ahead, so produce nothing for one that is.
     if (sequence >= this.#producedChunkCount + this.options.windowChunks) return true;
     while (sequence >= this.#producedChunkCount && this.#chunkReader.total === undefined) {
-      // The first chunk is never made smaller to save memory, because a backup expects to find the state's revision in that chunk.
+      // The first chunk is never made smaller to save memory, because a backup expects to find the state's
+      // revision in that chunk.
       const bytesMax = this.#producedChunkCount === 0 ? undefined : this.dependencies.chunkBytes?.();
       const columns = this.#pauseTimer === undefined ? this.#chunkReader.next(bytesMax) : undefined;
       if (columns === undefined) return false;

@@ -3,7 +3,10 @@ import type { Revision } from "@quorate/mvcc";
 
 export type AutoCompactionMode = "periodic" | "revision" | "space";
 
-/** How much history the leader keeps when it compacts automatically. See etcd's `--auto-compaction-*` flags. The mode "space" compacts only when space runs short, and always keeps the history of the last `keptMs`. */
+/**
+ * How much history the leader keeps when it compacts automatically. See etcd's `--auto-compaction-*` flags.
+ * The mode "space" compacts only when space runs short, and always keeps the history of the last `keptMs`.
+ */
 export type AutoCompaction = ScheduledCompaction | { readonly mode: "space"; readonly keptMs: number };
 
 /** The two auto-compaction modes of etcd. Both run on a timer, regardless of the store's size. */
@@ -22,17 +25,24 @@ export const PERIOD_MS_MIN = 1000;
  * one sample every 6 minutes.
  */
 export const PERIOD_MS_MAX = 10 * 365 * 24 * HOUR_MS;
-/** How often the mode "revision" checks whether a compaction is due (etcd: server/etcdserver/api/v3compactor/revision.go). */
+/**
+ * How often the mode "revision" checks whether a compaction is due (etcd:
+ * server/etcdserver/api/v3compactor/revision.go).
+ */
 const REVISION_MODE_INTERVAL_MS = 5 * 60_000;
 /**
  * The default minimum retention in the compaction mode "space". Kubernetes also keeps 5 minutes of history.
  */
 const SPACE_RETENTION_DEFAULT = "5m";
-/** How often the mode "periodic" records the current revision between two compactions (etcd: v3compactor/periodic.go). */
+/**
+ * How often the mode "periodic" records the current revision between two compactions (etcd:
+ * v3compactor/periodic.go).
+ */
 const SAMPLES_PER_PERIOD = 10;
 
 /**
- * Parses `--auto-compaction-mode` and `--auto-compaction-retention`, as etcd does. A retention without a unit means hours, or revisions in the mode "revision".
+ * Parses `--auto-compaction-mode` and `--auto-compaction-retention`, as etcd does. A retention without a unit
+ * means hours, or revisions in the mode "revision".
  *
  * @returns `undefined` if auto-compaction is off (retention 0, except in the mode "space"). "invalid" if
  *   `retention` does not fit the mode.

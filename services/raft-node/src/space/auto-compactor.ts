@@ -22,9 +22,11 @@ export interface AutoCompactorDependencies {
 }
 
 /**
- * Compacts the store on a schedule while this member is the leader. It proposes a compaction through Raft, as a client would.
+ * Compacts the store on a schedule while this member is the leader. It proposes a compaction through Raft, as
+ * a client would.
  *
- * A refused or unanswered attempt is repeated at the next tick. Compacting twice to one revision is harmless, so "already compacted" counts as success.
+ * A refused or unanswered attempt is repeated at the next tick. Compacting twice to one revision is harmless,
+ * so "already compacted" counts as success.
  */
 export class AutoCompactor {
   constructor(private readonly dependencies: AutoCompactorDependencies) {}
@@ -63,7 +65,9 @@ export function proposeCompaction(
 ): void {
   const encodedRequest = etcdserverpb.CompactionRequest.encode({ revision }).finish();
   raft.tell(
-    ownProposal(term, [{ kind: "compact", bytes: encodedRequest }], (response) => onOutcome(decodeFailureReason(response))),
+    ownProposal(term, [{ kind: "compact", bytes: encodedRequest }], (response) =>
+      onOutcome(decodeFailureReason(response)),
+    ),
   );
 }
 

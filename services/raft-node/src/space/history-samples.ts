@@ -21,7 +21,10 @@ export interface StoreSize {
   readonly revision: Revision;
   readonly compactRevision: Revision;
   readonly storedBytes: number;
-  /** Set while a key prefix is close to the history limit of its quota. A compaction up to this revision frees enough of that prefix's history. */
+  /**
+   * Set while a key prefix is close to the history limit of its quota. A compaction up to this revision frees
+   * enough of that prefix's history.
+   */
   readonly reliefRevision?: Revision | undefined;
 }
 
@@ -32,7 +35,10 @@ export interface SpacePolicy {
   readonly keptMs: number;
 }
 
-/** What a member knows about its store's history. It is used to estimate how much space a compaction would free. */
+/**
+ * What a member knows about its store's history. It is used to estimate how much space a compaction would
+ * free.
+ */
 export interface HistoryState {
   /** Past samples of the store's revision and growth, oldest first. */
   readonly samples: readonly HistorySample[];
@@ -44,11 +50,17 @@ export interface HistoryState {
   readonly compactRevision: Revision;
   /** The revision up to which compaction has deleted the rows. */
   readonly freedRevision: Revision;
-  /** Set while a key prefix is close to the history limit of its quota. A compaction up to this revision frees enough of that prefix's history. */
+  /**
+   * Set while a key prefix is close to the history limit of its quota. A compaction up to this revision frees
+   * enough of that prefix's history.
+   */
   readonly reliefRevision?: Revision | undefined;
 }
 
-/** Compaction begins when the store reaches this fraction of its quota. That is before the operator is warned of a full store, at 80%. */
+/**
+ * Compaction begins when the store reaches this fraction of its quota. That is before the operator is warned
+ * of a full store, at 80%.
+ */
 export const COMPACTION_THRESHOLD = 0.75;
 /**
  * Each compaction frees this fraction of the quota in addition to what is needed, so that compactions are
@@ -131,7 +143,8 @@ export function nextCompactableAt(history: HistoryState, { quotaBytes, keptMs }:
 export function firstSamples(size: StoreSize, ages: readonly RevisionAge[], now: number): HistorySample[] {
   const { revision: newestRevision, compactRevision, storedBytes } = size;
   const knownAges = ages.filter(({ revision }) => revision > compactRevision && revision < newestRevision);
-  // After a crash, the store may be behind the newest revisions in `ages`, until it has applied their entries again.
+  // After a crash, the store may be behind the newest revisions in `ages`, until it has applied their entries
+  // again.
   knownAges.push({
     revision: newestRevision,
     ageMs: ages.find(({ revision }) => revision >= newestRevision)?.ageMs ?? 0,
@@ -170,8 +183,8 @@ export function withSample(
 }
 
 /**
- * Estimates the bytes written since `sinceTime`. If that is before the first sample, only the bytes since that
- * sample count.
+ * Estimates the bytes written since `sinceTime`. If that is before the first sample, only the bytes since
+ * that sample count.
  */
 function estimateBytesWrittenSince({ samples, present }: HistoryState, sinceTime: number): number {
   const baselineSample = samples.findLast(({ at }) => at <= sinceTime) ?? samples[0] ?? present;

@@ -9,7 +9,11 @@ import { decodeCommandBatch } from "@quorate/wire";
 const SAMPLED_KEYS_MAX = 64;
 /** A sampled key is truncated to this length. */
 const SAMPLED_KEY_BYTES_MAX = 128;
-/** The number of written bytes between two sampled keys: `quotaFraction` of the quota, but at least `bytesMin` and at most `bytesMax`. With a small quota, the 64 samples thus represent writes of about a sixteenth of the quota. */
+/**
+ * The number of written bytes between two sampled keys: `quotaFraction` of the quota, but at least `bytesMin`
+ * and at most `bytesMax`. With a small quota, the 64 samples thus represent writes of about a sixteenth of
+ * the quota.
+ */
 const SAMPLE_SPACING = { quotaFraction: 1 / 1024, bytesMin: 1024, bytesMax: 256 * 1024 };
 
 type Put = Extract<RequestOp, { kind: "put" }>["request"];
@@ -42,7 +46,8 @@ export class HotPrefixSampler {
       }
     let longestPrefix = "";
     for (const [prefix, count] of sampleCountByPrefix)
-      if (2 * count > this.#sampledKeys.length && prefix.length > longestPrefix.length) longestPrefix = prefix;
+      if (2 * count > this.#sampledKeys.length && prefix.length > longestPrefix.length)
+        longestPrefix = prefix;
     return longestPrefix === "" ? undefined : keyText(binaryStringToBytes(longestPrefix));
   }
 

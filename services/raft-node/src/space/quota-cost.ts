@@ -3,13 +3,22 @@ import { tryDecode } from "@quorate/protocol";
 import type { Command } from "@quorate/state-machine";
 import { decodeCommandBatch } from "@quorate/wire";
 
-/** The bytes that a put and a lease grant count against the quota, apart from key and value. The numbers are etcd's (server/storage/quota.go). */
+/**
+ * The bytes that a put and a lease grant count against the quota, apart from key and value. The numbers are
+ * etcd's (server/storage/quota.go).
+ */
 const PUT_OVERHEAD_BYTES = 256;
 const LEASE_OVERHEAD_BYTES = 64;
-/** The most that one byte of an encoded proposal can count against the quota. The worst case is an empty put in a transaction, which counts as `PUT_OVERHEAD_BYTES` and is encoded in 4 bytes. */
+/**
+ * The most that one byte of an encoded proposal can count against the quota. The worst case is an empty put
+ * in a transaction, which counts as `PUT_OVERHEAD_BYTES` and is encoded in 4 bytes.
+ */
 const QUOTA_BYTES_PER_ENCODED_BYTE_MAX = PUT_OVERHEAD_BYTES / 4 + 1;
 
-/** Returns an upper bound for the bytes that a proposal counts against the quota. Unlike {@link costOfBatch}, it doesn't decode the commands. */
+/**
+ * Returns an upper bound for the bytes that a proposal counts against the quota. Unlike {@link costOfBatch},
+ * it doesn't decode the commands.
+ */
 export function costOfBatchMax(data: Uint8Array): number {
   return data.length * QUOTA_BYTES_PER_ENCODED_BYTE_MAX;
 }

@@ -38,7 +38,10 @@ export class QuotaMargin {
   #term: Term | undefined;
   /** True if the last proposal may change the alarms. */
   #mayChangeAlarms = false;
-  /** The log may have unapplied alarm changes up to this index. So the applied list of alarms can be trusted only once this index is applied. */
+  /**
+   * The log may have unapplied alarm changes up to this index. So the applied list of alarms can be trusted
+   * only once this index is applied.
+   */
   #alarmsKnownFromIndex = 0;
 
   /**
@@ -58,10 +61,14 @@ export class QuotaMargin {
     this.#term = term;
     const { storedBytes } = condition;
     const isSizeInBypassRange = storedBytes >= this.bytes.min && storedBytes < this.bytes.max;
-    const bypassableAlarms = isSizeInBypassRange ? condition.alarms.filter(({ type }) => type === "no-space") : [];
-    const commands = bypassableAlarms.length > 0 ? tryDecode(decodeRawCommandBatch, proposed.data) : undefined;
+    const bypassableAlarms = isSizeInBypassRange
+      ? condition.alarms.filter(({ type }) => type === "no-space")
+      : [];
+    const commands =
+      bypassableAlarms.length > 0 ? tryDecode(decodeRawCommandBatch, proposed.data) : undefined;
     this.#mayChangeAlarms = commands?.some(({ kind }) => kind === "alarm") ?? true;
-    // Don't rewrite the proposal while the known alarms may be outdated. The rewritten entry could otherwise reactivate an alarm that an operator has just deactivated.
+    // Don't rewrite the proposal while the known alarms may be outdated. The rewritten entry could otherwise
+    // reactivate an alarm that an operator has just deactivated.
     if (this.#mayChangeAlarms || appliedIndex < this.#alarmsKnownFromIndex || !commands?.some(mayBypassAlarm))
       return proposed;
     return wrapInAlarmBypass(commands, bypassableAlarms, proposed.requester);

@@ -76,7 +76,10 @@ export class SpaceAlarm {
     });
   }
 
-  /** Called periodically. Proposes the next key count or the clearing of the alarm again, in case Raft refused the last attempt. */
+  /**
+   * Called periodically. Proposes the next key count or the clearing of the alarm again, in case Raft refused
+   * the last attempt.
+   */
   tick(): void {
     this.#proposeKeyCountStep();
     this.#clearIfBelowQuota();
@@ -94,7 +97,10 @@ export class SpaceAlarm {
     this.#clearIfBelowQuota();
   }
 
-  /** Returns an entry that activates NOSPACE if the proposal `data` would reach the quota. That entry must come directly before the proposal in the log. */
+  /**
+   * Returns an entry that activates NOSPACE if the proposal `data` would reach the quota. That entry must
+   * come directly before the proposal in the log.
+   */
   entryBefore(data: Uint8Array, term: Term): ProposedEntry | undefined {
     if (term !== this.#leadership?.term || !this.#reachesQuota(data)) return undefined;
     const isAlarmActive =

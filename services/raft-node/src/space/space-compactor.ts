@@ -15,7 +15,8 @@
  *
  * Young history alone can still fill the store, and then only refusing writes helps. The leader tells the
  * gateways how much space is left, and each of them refuses the clients that write most (see the gateway's
- * `history-guard.ts`). {@link SpaceCompactor.admit} is the leader's own check, for writes that the gateways let through.
+ * `history-guard.ts`). {@link SpaceCompactor.admit} is the leader's own check, for writes that the gateways
+ * let through.
  */
 import type { ActorRef, Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
@@ -47,7 +48,10 @@ export interface SpaceCompactorDependencies {
    * yet.
    */
   readonly liveBytes: () => number;
-  /** The ages of some past revisions at start-up. They come from the timeline file, in which the member records when revisions were written. */
+  /**
+   * The ages of some past revisions at start-up. They come from the timeline file, in which the member
+   * records when revisions were written.
+   */
   readonly historyAges: readonly RevisionAge[];
   /**
    * Called on every member when the free space has changed noticeably. The leader passes it on to the
@@ -72,13 +76,23 @@ const SAMPLE_EVERY = { quotaFraction: 1 / 256, retentionFraction: 1 / 20 };
 const NOTIFY_CHANGE_FRACTION = 1 / 16;
 /** A compaction without a response, or one that failed, is proposed again after this time. */
 const COMPACTION_RETRY_MS = 2000;
-/** A physical compaction (the deletion of compacted rows) counts as failed if it makes no progress for this long. The next compaction restarts the deletion. */
+/**
+ * A physical compaction (the deletion of compacted rows) counts as failed if it makes no progress for this
+ * long. The next compaction restarts the deletion.
+ */
 const COMPACTION_STALL_MS = 60_000;
 /** The minimum time between two log messages about compactions with the same outcome. */
 const COMPACTION_LOG_INTERVAL_MS = 10 * 60_000;
-/** A proposal counts as small if it takes at most this fraction of the free space. The leader admits small proposals even when it refuses others. It refuses others when less than half of the space reserved for light writers is left (see `reservedStoreBytes`). */
+/**
+ * A proposal counts as small if it takes at most this fraction of the free space. The leader admits small
+ * proposals even when it refuses others. It refuses others when less than half of the space reserved for
+ * light writers is left (see `reservedStoreBytes`).
+ */
 const SMALL_PROPOSAL_FRACTION = 1 / 64;
-/** A proposal that is smaller than this fraction of the free space is admitted without a check. Its size isn't added to the bytes in flight. */
+/**
+ * A proposal that is smaller than this fraction of the free space is admitted without a check. Its size isn't
+ * added to the bytes in flight.
+ */
 const NEGLIGIBLE_PROPOSAL_FRACTION = 1 / 4096;
 
 /**
@@ -94,14 +108,22 @@ export class SpaceCompactor {
   #lastCompactionProgressAt: number;
   /** The size of the store at the last call of `check`. */
   #bytesAtLastCheck = 0;
-  /** What the gateways were last told. `room` is the store's free space and history size. `roomAt` is the time at which enough history is old enough to be compacted. */
+  /**
+   * What the gateways were last told. `room` is the store's free space and history size. `roomAt` is the time
+   * at which enough history is old enough to be compacted.
+   */
   #lastGatewayNotice: { readonly room: Omit<StoreCapacity, "waitMs">; readonly roomAt: number } | undefined;
   #lastProposedCompaction = { revision: 0, at: -Infinity };
   /** When a successful and a failed compaction were last logged. */
   readonly #loggedAt = { success: -Infinity, failure: -Infinity };
-  /** The bytes that admitted but unapplied proposals will add to the store, and the term of those proposals. */
+  /**
+   * The bytes that admitted but unapplied proposals will add to the store, and the term of those proposals.
+   */
   #unappliedCost = { term: 0, bytes: 0 };
-  /** The bytes of proposals that are answered, but not yet included in the store's size. The applier reports the responses first and the new size afterwards. This field is set only between those two reports. */
+  /**
+   * The bytes of proposals that are answered, but not yet included in the store's size. The applier reports
+   * the responses first and the new size afterwards. This field is set only between those two reports.
+   */
   #uncountedBytes: number | undefined;
 
   constructor(
@@ -190,7 +212,8 @@ export class SpaceCompactor {
     const unappliedCost = this.#unappliedCost;
     const inFlightBytes = unappliedCost.bytes + (this.#uncountedBytes ?? 0);
     const freeBytesAfterInFlight = freeBytes - inFlightBytes;
-    // While the store is at least half empty, an estimate of the proposal's size is enough, so it isn't decoded.
+    // While the store is at least half empty, an estimate of the proposal's size is enough, so it isn't
+    // decoded.
     const isFarFromQuota = freeBytesAfterInFlight - costOfBatchMax(data) > quotaBytes / 2;
     const proposalBytes = isFarFromQuota ? data.length : costOfBatch(data);
     if (proposalBytes === 0) return proposal;

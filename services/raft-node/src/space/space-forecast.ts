@@ -3,7 +3,10 @@ interface SizeSample {
   readonly bytes: number;
 }
 
-/** The growth rate is measured over a window that ends now. The window reaches back until the store's size differed by `quotaFraction` of the quota, but at most `msMax`. */
+/**
+ * The growth rate is measured over a window that ends now. The window reaches back until the store's size
+ * differed by `quotaFraction` of the quota, but at most `msMax`.
+ */
 const RATE_WINDOW = { quotaFraction: 0.05, msMax: 3_600_000 };
 /**
  * The size of the store is recorded when it differs from the last recorded size by `quotaFraction` of the
@@ -46,7 +49,8 @@ export class SpaceForecast {
     if (earlierSample !== undefined && earlierSample.bytes >= storeBytes) return undefined;
     const windowChangeBytes = RATE_WINDOW.quotaFraction * this.quotaBytes;
     const windowStartSample =
-      this.#samples.findLast((sample) => Math.abs(storeBytes - sample.bytes) >= windowChangeBytes) ?? this.#samples[0];
+      this.#samples.findLast((sample) => Math.abs(storeBytes - sample.bytes) >= windowChangeBytes) ??
+      this.#samples[0];
     if (windowStartSample === undefined || windowStartSample.bytes >= storeBytes) return undefined;
     return Math.round(
       (Math.max(0, this.quotaBytes - storeBytes) * (now - windowStartSample.at)) /

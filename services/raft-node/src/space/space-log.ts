@@ -4,7 +4,10 @@ import { ALARM_NAMES } from "@quorate/protocol";
 import type { Alarm } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
 
-/** How often the warning that the store is filling up is repeated. It is repeated sooner if the store's size passes another of the `WARNING_FRACTIONS`. */
+/**
+ * How often the warning that the store is filling up is repeated. It is repeated sooner if the store's size
+ * passes another of the `WARNING_FRACTIONS`.
+ */
 const WARNING_REPEAT_MS = 3_600_000;
 /** The fractions of the quota at which the warning is repeated at once. */
 const WARNING_FRACTIONS = [0.5, 0.8, 0.9];
@@ -18,7 +21,10 @@ const ALARM_EXPLANATIONS: Readonly<Record<Alarm["type"], string>> = {
 /** Logs every change of the alarms, and warns a few times before the store is full. */
 export class SpaceLog {
   #lastSeenAlarms: readonly Alarm[] = [];
-  /** When the last warning was logged. `level` is how many of the `WARNING_FRACTIONS` the store had passed then. */
+  /**
+   * When the last warning was logged. `level` is how many of the `WARNING_FRACTIONS` the store had passed
+   * then.
+   */
   #lastWarning = { level: 0, at: -Infinity };
 
   constructor(

@@ -152,7 +152,10 @@ export class SpaceMonitor {
 
   #onStoreChanged({ storedBytes, alarms }: StoreCondition): void {
     this.#storedBytes = storedBytes;
-    if (Math.abs(storedBytes - this.#bytesAtLastCheck) > CHECK_AFTER_CHANGE_FRACTION * this.options.quotaBytes)
+    if (
+      Math.abs(storedBytes - this.#bytesAtLastCheck) >
+      CHECK_AFTER_CHANGE_FRACTION * this.options.quotaBytes
+    )
       this.#updateForecastAndWarn();
     this.#spaceLog.logAlarmChanges(alarms);
   }
@@ -172,7 +175,8 @@ export class SpaceMonitor {
   }
 
   #statusAt(keptBytes: number, now: number): SpaceFacts {
-    const manualCompactionStatus = now - this.#lastCompactedAt < RECENT_CLIENT_COMPACTION_MS ? "clients" : "off";
+    const manualCompactionStatus =
+      now - this.#lastCompactedAt < RECENT_CLIENT_COMPACTION_MS ? "clients" : "off";
     return {
       compaction: this.options.autoCompaction?.mode ?? manualCompactionStatus,
       keptBytes: Math.round(keptBytes),

@@ -52,7 +52,9 @@ export async function connectAndLockId(
   dependencies: ConnectDependencies,
 ): Promise<Connections> {
   const { status, transferLeadership } = dependencies;
-  // Runs when the broker announces its shutdown (lame duck mode). A follower moves to another broker at once. A leader first gives the followers time to reconnect, so that a new leader's messages can reach them. Then it transfers the leadership.
+  // Runs when the broker announces its shutdown (lame duck mode). A follower moves to another broker at once.
+  // A leader first gives the followers time to reconnect, so that a new leader's messages can reach them.
+  // Then it transfers the leadership.
   const prepareToLeaveBroker = async (): Promise<void> => {
     if (status()?.leader !== options.memberId) return;
     await pause(options.electionTimeoutMs / 2);

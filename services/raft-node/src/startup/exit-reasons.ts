@@ -46,7 +46,10 @@ export function startExitCode(error: Error): number {
   return hasCode(error, "invariant") ? EXIT.invariantBroken : EXIT.storageFailed;
 }
 
-/** Whether the error says that this build can't read the log, the state or an entry, because a newer build has written it. */
+/**
+ * Whether the error says that this build can't read the log, the state or an entry, because a newer build has
+ * written it.
+ */
 export function isBuildTooOld(error: Error): boolean {
   return hasCode(error, "unsupported-version");
 }
@@ -70,5 +73,8 @@ export function describeFatalError(
     return { text, code: EXIT.storageFailed };
   }
   const isInvariantViolation = name === "InvariantError" || hasCode(error, "invariant");
-  return { text: `${messagePrefix}: ${message}`, code: isInvariantViolation ? EXIT.invariantBroken : EXIT.storageFailed };
+  return {
+    text: `${messagePrefix}: ${message}`,
+    code: isInvariantViolation ? EXIT.invariantBroken : EXIT.storageFailed,
+  };
 }

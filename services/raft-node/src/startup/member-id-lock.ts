@@ -36,7 +36,8 @@ export async function lockMemberId(
   const { transport, subjects } = dependencies;
   const subject = subjects.claim(memberId);
   const otherProcessResponse = await requestOnce(transport, subject, new Uint8Array(0), RESPONSE_TIMEOUT_MS);
-  if (otherProcessResponse !== undefined) throw new MemberAlreadyRunningError(memberId, decodeUtf8(otherProcessResponse));
+  if (otherProcessResponse !== undefined)
+    throw new MemberAlreadyRunningError(memberId, decodeUtf8(otherProcessResponse));
   return transport.subscribe(subject, ({ reply }) => {
     if (reply !== undefined) transport.publish(reply, utf8(`process ${process.pid} on ${hostname()}`));
   });

@@ -36,7 +36,10 @@ export interface OpenDataDependencies {
   readonly report: (report: LogWriterReport | ApplierReport) => void;
   /** Called when the log writer or the applier thread has died. The process must then exit. */
   readonly failed: (thread: "log writer" | "applier", error: Error) => void;
-  /** Called once the log has been read. It gets a function that tells the other members about corruption, and that works although the node isn't running yet. */
+  /**
+   * Called once the log has been read. It gets a function that tells the other members about corruption, and
+   * that works although the node isn't running yet.
+   */
   readonly logRead: (announce: (why: string) => Promise<void>) => void;
   /** The metrics that the worker threads record. */
   readonly meters: ThreadMeters;
@@ -50,7 +53,10 @@ export interface OpenData extends OpenedState {
   readonly pulses: Readonly<Record<string, ThreadPulse>>;
   /** The contents of the log when it was opened. */
   readonly start: LogStart;
-  /** The entry that the log must reach before the member may serve. It is either the newest entry that the log has lost, or the entry that records a recovery of the cluster. `undefined` if the log lacks neither. */
+  /**
+   * The entry that the log must reach before the member may serve. It is either the newest entry that the log
+   * has lost, or the entry that records a recovery of the cluster. `undefined` if the log lacks neither.
+   */
   readonly repairUntil: EntryId | undefined;
   /** A random 32-bit number that identifies this start of the process. */
   readonly bootNonce: number;
@@ -153,7 +159,8 @@ function initialLogContents({
   dataDir,
 }: NodeOptions): LogBootstrap {
   const logDirectory = join(dataDir, LOG_DIRECTORY);
-  // An earlier start may have crashed while RocksDB created its first files. Without the file CURRENT there is no database yet, so remove the leftovers.
+  // An earlier start may have crashed while RocksDB created its first files. Without the file CURRENT there
+  // is no database yet, so remove the leftovers.
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start
   if (!existsSync(join(logDirectory, "CURRENT"))) rmSync(logDirectory, { recursive: true, force: true });
   return {
@@ -168,7 +175,10 @@ function initialLogContents({
   };
 }
 
-/** How long the exiting process waits for the reader thread to finish its current read. Without a limit it could wait for ever, if that thread has just been killed. */
+/**
+ * How long the exiting process waits for the reader thread to finish its current read. Without a limit it
+ * could wait for ever, if that thread has just been killed.
+ */
 const READER_EXIT_WAIT_MS_MAX = 60_000;
 
 /**
@@ -203,7 +213,12 @@ function openState(
   stack.defer(() => applier.close());
   const reader = startReader(threadDirectory, options, readLock, { report, logger });
   stack.defer(() => reader.close());
-  const applierWithReaderFallback = new ReaderFallback({ applier, reader, clock: systemClock, scheduler: systemScheduler });
+  const applierWithReaderFallback = new ReaderFallback({
+    applier,
+    reader,
+    clock: systemClock,
+    scheduler: systemScheduler,
+  });
   return { thread: applier, applier: applierWithReaderFallback };
 }
 

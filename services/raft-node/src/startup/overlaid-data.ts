@@ -3,7 +3,11 @@ import { LOG_DIRECTORY } from "@quorate/member-directory";
 import { repairOverlaidCopy } from "@quorate/storage-rocksdb";
 import type { Logger } from "@quorate/telemetry";
 
-/** Repairs the databases if an operator has copied older database files over the current ones, and logs the result. Opening a database would repair it too, but silently. The operator must learn which data the member has now. */
+/**
+ * Repairs the databases if an operator has copied older database files over the current ones, and logs the
+ * result. Opening a database would repair it too, but silently. The operator must learn which data the member
+ * has now.
+ */
 export function repairOverlaidData(dataDir: string, logger: Pick<Logger, "warn">): void {
   for (const path of [join(dataDir, LOG_DIRECTORY), join(dataDir, "state")]) {
     const outcome = repairOverlaidCopy(path);

@@ -35,7 +35,10 @@ export function nodeReadiness(
     readonly status: () => Pick<NodeStatus, "leader" | "appliedIndex" | "commitIndex">;
     /** Whether the member serves clients, which requires a complete log and state. */
     readonly isServing: () => boolean;
-    /** Whether the member waits for the leader to create a new object at the witness, one that this member could claim. See `NodeWitness`. Default: false. */
+    /**
+     * Whether the member waits for the leader to create a new object at the witness, one that this member
+     * could claim. See `NodeWitness`. Default: false.
+     */
     readonly awaitsRenewal?: () => boolean;
     readonly transport: Pick<Transport, "status" | "request">;
     readonly subjects: Pick<Subjects, "node">;

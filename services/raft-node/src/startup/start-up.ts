@@ -37,7 +37,10 @@ export interface StartDecision {
   readonly incarnation: number;
   /** The newest known term and vote. */
   readonly hardState: HardState;
-  /** The newest entry that the log has lost, and must get back from the leader. `undefined` if the log has lost nothing. */
+  /**
+   * The newest entry that the log has lost, and must get back from the leader. `undefined` if the log has
+   * lost nothing.
+   */
   readonly repairTarget: InitialAnchor["repairTarget"];
 }
 
@@ -113,12 +116,17 @@ function logLacksEntry(start: LogStart, { term, index }: EntryId): boolean {
 }
 
 /**
- * Returns the entry that the log must reach before it holds the applied entry again. Usually that is `applied` itself.
+ * Returns the entry that the log must reach before it holds the applied entry again. Usually that is
+ * `applied` itself.
  *
- * There is one exception. The lost write may have overwritten the end of the log. The overwritten entries are then back, and may look newer than `applied`. The leader that overwrote them had a later term than all of them, and committed `applied` in that term. So the log must reach a later term than its present last entry.
+ * There is one exception. The lost write may have overwritten the end of the log. The overwritten entries are
+ * then back, and may look newer than `applied`. The leader that overwrote them had a later term than all of
+ * them, and committed `applied` in that term. So the log must reach a later term than its present last entry.
  */
 function repairTargetFor(applied: EntryId, lastLogEntry: EntryId): EntryId {
-  return isAtLeastAsUpToDate(lastLogEntry, applied) ? ({ term: lastLogEntry.term + 1, index: 0 } as EntryId) : applied;
+  return isAtLeastAsUpToDate(lastLogEntry, applied)
+    ? ({ term: lastLogEntry.term + 1, index: 0 } as EntryId)
+    : applied;
 }
 
 function newerHardState(
@@ -163,8 +171,10 @@ function expectSameHistory(
   anchoredEntryInLog: LogPosition | undefined,
 ): void {
   if (anchoredEntryInLog === undefined || chain === undefined) return;
-  const isReplacedByLaterTerm = anchoredEntryInLog.at.term !== last.term && lastLogPosition(start).at.term > last.term;
-  const hasLostReplacement = anchoredEntryInLog.at.term !== last.term && lastLogPosition(start).at.term < last.term;
+  const isReplacedByLaterTerm =
+    anchoredEntryInLog.at.term !== last.term && lastLogPosition(start).at.term > last.term;
+  const hasLostReplacement =
+    anchoredEntryInLog.at.term !== last.term && lastLogPosition(start).at.term < last.term;
   const isSame = anchoredEntryInLog.at.term === last.term && chain === anchoredEntryInLog.chain;
   if (isSame || isReplacedByLaterTerm || hasLostReplacement) return;
   throw corruptionError(dataDir, `entry ${last.index} of its log differs from the one that the anchor names`);

@@ -23,13 +23,19 @@ export async function writeStopMarker(directory: string): Promise<void> {
   const boot = bootId();
   if (boot === undefined) return;
   try {
-    await writeFile(join(directory, STOP_MARKER_FILE), formatStoredJson(STOP_MARKER_FORMAT, { boot, at: sinceBootMs() }));
+    await writeFile(
+      join(directory, STOP_MARKER_FILE),
+      formatStoredJson(STOP_MARKER_FORMAT, { boot, at: sinceBootMs() }),
+    );
   } catch {
     // The disk is full, or the directory is gone.
   }
 }
 
-/** Returns how long this member has been stopped, in milliseconds, and removes the stop marker. During that time it has certainly heard from no leader. Returns 0 if the stop time is unknown. */
+/**
+ * Returns how long this member has been stopped, in milliseconds, and removes the stop marker. During that
+ * time it has certainly heard from no leader. Returns 0 if the stop time is unknown.
+ */
 export function takeDowntimeMs(directory: string): number {
   const path = join(directory, STOP_MARKER_FILE);
   const marker = tryReadJsonFile(path, STOP_MARKER_FORMAT);

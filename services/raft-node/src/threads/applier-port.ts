@@ -221,7 +221,10 @@ function readResponses(record: RecordReader): ApplierReport {
   return { kind: "answers", responses };
 }
 
-function writeReadResponse({ id, index, bytes }: ApplierReportOfKind<"read-answer">, record: RecordWriter): boolean {
+function writeReadResponse(
+  { id, index, bytes }: ApplierReportOfKind<"read-answer">,
+  record: RecordWriter,
+): boolean {
   if (bytes.length > COPIED_BYTES_MAX) return false;
   record.number(TAG_READ_RESPONSE);
   record.number(id);
@@ -230,7 +233,10 @@ function writeReadResponse({ id, index, bytes }: ApplierReportOfKind<"read-answe
   return true;
 }
 
-function writeFeed({ span, batch, withoutPrevious, traces }: ApplierReportOfKind<"feed">, record: RecordWriter): boolean {
+function writeFeed(
+  { span, batch, withoutPrevious, traces }: ApplierReportOfKind<"feed">,
+  record: RecordWriter,
+): boolean {
   if ((batch?.length ?? 0) > COPIED_BYTES_MAX) return false;
   record.number(TAG_FEED);
   record.number(span.prevRevision);
@@ -249,7 +255,11 @@ function writeFeed({ span, batch, withoutPrevious, traces }: ApplierReportOfKind
   return true;
 }
 
-/** The allocator for batches of watch events only. It cuts small arrays out of larger buffers. A fan-out caches recent events, which keeps their whole buffer alive. Responses in that buffer could then not be garbage collected. */
+/**
+ * The allocator for batches of watch events only. It cuts small arrays out of larger buffers. A fan-out
+ * caches recent events, which keeps their whole buffer alive. Responses in that buffer could then not be
+ * garbage collected.
+ */
 const watchEventArena = new ByteArena();
 
 function readFeed(record: RecordReader): ApplierReport {

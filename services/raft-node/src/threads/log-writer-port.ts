@@ -24,7 +24,9 @@ export interface OpenedLog {
  * write that restarts the log after a snapshot.
  */
 const MESSAGE_CODEC: ChannelCodec<LogWriterMessage> = {
-  isBorrowed: true, // the log writer has written and synced the entries by the end of its turn, so their bytes can be freed then
+  // The log writer has written and synced the entries by the end of its turn, so their bytes can be freed
+  // then.
+  isBorrowed: true,
   write(message, record) {
     if (message.kind !== "write" || message.write.restart !== undefined) return false;
     const { truncateFrom, hardState, entries } = message.write;

@@ -47,7 +47,8 @@ void runThread(LOG_WRITER_CODECS, async (data: LogWriterThreadData, reports) => 
   const anchor = SlottedAnchor.open(new AnchorFile(join(dataDir, ANCHOR_FILE)));
   const storage = await (newLogContents === undefined
     ? RocksLogStorage.open({ directory, ...memory }, expectedIdentity).catch((error: unknown) => {
-        // The anchor file shows that a member has run here, so an empty log means that data were lost. That can happen to a young log, because all its rows are still in one file.
+        // The anchor file shows that a member has run here, so an empty log means that data were lost. That
+        // can happen to a young log, because all its rows are still in one file.
         if (error instanceof EmptyLogError && anchor.recordAtOpen !== undefined)
           throw new StorageCorruptionError(error.message);
         throw error;

@@ -13,7 +13,8 @@ export interface ReaderThreadData {
 }
 
 void runThread(READER_CODECS, ({ share: readLockMemory, options }: ReaderThreadData, reports) => {
-  loadEngine(); // load RocksDB's native library now, because an upgrade may replace its files before the first read
+  // Load RocksDB's native library now, because an upgrade may replace its files before the first read.
+  loadEngine();
   const store = new SharedStoreReader<StateColumn>(new DatabaseReadLock(readLockMemory));
   const actor = new ReaderActor(options, {
     read: (work) => store.read(work),

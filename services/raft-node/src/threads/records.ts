@@ -106,7 +106,10 @@ export class RecordReader {
     this.#arena = memory.buffer instanceof SharedArrayBuffer ? new ByteArena() : undefined;
   }
 
-  /** Reads a number. A value that fits into a 32-bit integer is converted to one. V8 can then store it in an object without an allocation. */
+  /**
+   * Reads a number. A value that fits into a 32-bit integer is converted to one. V8 can then store it in an
+   * object without an allocation.
+   */
   number(): number {
     const value = this.memory.numbers[this.position++];
     invariant(value !== undefined, "a record is read as it was written");

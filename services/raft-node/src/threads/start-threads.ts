@@ -22,7 +22,10 @@ import { ThreadRef } from "./thread-ref";
 import type { ApplierMessage, ApplierReport } from "../messages/applier-messages";
 import { computeStateMemory } from "../disk/open-applied-state";
 
-/** The flow-control window of a snapshot transfer: how many chunks may be in flight. Sender and receiver each need memory for this many chunks. */
+/**
+ * The flow-control window of a snapshot transfer: how many chunks may be in flight. Sender and receiver each
+ * need memory for this many chunks.
+ */
 export const SNAPSHOT_WINDOW_CHUNKS = 8;
 /**
  * Bytes of rows in a chunk. The encoded chunk stays below 512 KiB, because the transport splits larger
@@ -171,7 +174,8 @@ export function startApplier(
       applyStepBytes: budget.applyStepBytes,
       applyResponseBytes: budget.applyResponseBytes,
       ...SLICE_LIMITS,
-      // A large slice gets only a small part of the memory for responses. It is copied several times while it is sent, and several slices are in flight at once.
+      // A large slice gets only a small part of the memory for responses. It is copied several times while it
+      // is sent, and several slices are in flight at once.
       largeSliceBytesMax: Math.min(
         SLICE_LIMITS.largeSliceBytesMax,
         Math.max(SLICE_LIMITS.sliceBytesMax, budget.largeResponseBytes / 24),
@@ -224,7 +228,12 @@ export function startReader(
     options: { clusterId, memberId, ...SLICE_LIMITS },
   };
   const reader = new ThreadRef<ReaderMessage, ReaderReport, unknown>(
-    { name: "reader", entry: join(threadDirectory, "reader-thread.js"), data: threadData, resourceLimits: READER_HEAP_LIMITS },
+    {
+      name: "reader",
+      entry: join(threadDirectory, "reader-thread.js"),
+      data: threadData,
+      resourceLimits: READER_HEAP_LIMITS,
+    },
     {
       codecs: READER_CODECS,
       report,

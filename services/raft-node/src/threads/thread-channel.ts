@@ -83,7 +83,8 @@ export class ChannelSender<Message> {
   /** Sends the messages, and wakes the receiver once. The receiver gets all of them in one batch. */
   send(messages: readonly Message[]): void {
     const counters = this.#counters;
-    // If the receiver has read all messages, it isn't using the start and end positions now. So the sender can safely reset them, and write from the start of the shared memory again.
+    // If the receiver has read all messages, it isn't using the start and end positions now. So the sender
+    // can safely reset them, and write from the start of the shared memory again.
     if (Atomics.load(counters, RECEIVED_COUNT_SLOT) === this.#sentCount) {
       this.#writePosition = 0;
       counters[UNREAD_END_SLOT] = 0;
@@ -117,7 +118,10 @@ export class ChannelReceiver<Message> {
   readonly #port: MessagePort;
   #receivedCount = 0;
   #isClosed = false;
-  /** The buffers of records that were too large for shared memory, and so came through the `MessagePort`. They are freed once their messages are handled. See `ChannelCodec.isBorrowed`. */
+  /**
+   * The buffers of records that were too large for shared memory, and so came through the `MessagePort`. They
+   * are freed once their messages are handled. See `ChannelCodec.isBorrowed`.
+   */
   readonly #buffersToFree: ArrayBuffer[] = [];
 
   /**

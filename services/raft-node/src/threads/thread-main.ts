@@ -38,7 +38,8 @@ export async function runThread<Data, Message, Report>(
   onLookupBytes(() => gcScheduler?.check());
   countEngineCalls(new ThreadPulse(pulse).startTicking());
   watchDatabaseFiles((text) => mainThreadPort.postMessage({ kind: "files-changed", text }));
-  // An uncaught error reaches the main thread as a clone, and cloning drops the codes of nested errors. So convert the error before it is cloned.
+  // An uncaught error reaches the main thread as a clone, and cloning drops the codes of nested errors. So
+  // convert the error before it is cloned.
   process.once("uncaughtException", (error) => {
     throw asError(error);
   });
@@ -66,7 +67,8 @@ export async function runThread<Data, Message, Report>(
     for (const message of messages) actor.receive(message);
     actor.turnEnded?.();
   });
-  // The main thread sends only one message on this port: the request to close. The listener also keeps this thread alive.
+  // The main thread sends only one message on this port: the request to close. The listener also keeps this
+  // thread alive.
   mainThreadPort.on("message", () => void close());
   mainThreadPort.postMessage({ kind: "started", ...threadActor.started });
 

@@ -10,7 +10,8 @@ export function memberNameOrId({ members }: Membership, id: MemberId): string {
 }
 
 /**
- * Returns the timeline events (entries in the cluster's event history) for the differences between two memberships. Member ids are never reused, so an event's id is built from the member id.
+ * Returns the timeline events (entries in the cluster's event history) for the differences between two
+ * memberships. Member ids are never reused, so an event's id is built from the member id.
  *
  * @param term The term of the last applied entry. It distinguishes repeated role changes: a member gains or
  *   loses its vote with each site switch, and each switch has its own term.
@@ -25,7 +26,12 @@ export function membershipEvents(
   if (!before.isBootstrapped) {
     const names = after.members.map(({ id }) => memberNameOrId(after, id)).sort();
     return [
-      { id: "founded", time: now, kind: "member-added", text: `the cluster has begun with ${names.join(", ")}` },
+      {
+        id: "founded",
+        time: now,
+        kind: "member-added",
+        text: `the cluster has begun with ${names.join(", ")}`,
+      },
     ];
   }
   const events: EventRecord[] = [];

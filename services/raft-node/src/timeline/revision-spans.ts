@@ -5,7 +5,11 @@ const SECOND_MS = 1000;
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
-/** A revision span is a range of revisions, with the time range in which they were written. This table says how precise spans stay as they age: spans younger than `ageMs` are merged into one span per `stepMs`. The age is measured from the newest span and not from the clock, so that all members merge alike. */
+/**
+ * A revision span is a range of revisions, with the time range in which they were written. This table says
+ * how precise spans stay as they age: spans younger than `ageMs` are merged into one span per `stepMs`. The
+ * age is measured from the newest span and not from the clock, so that all members merge alike.
+ */
 const RESOLUTION_BY_AGE = [
   { ageMs: 5 * MINUTE_MS, stepMs: SECOND_MS },
   { ageMs: HOUR_MS, stepMs: 10 * SECOND_MS },
@@ -33,7 +37,8 @@ export function mergeSpans(spans: readonly RevisionSpan[]): RevisionSpan[] {
     const { stepMs } = RESOLUTION_BY_AGE.find(({ ageMs }) => newestTime - latest < ageMs)!;
     if (previousSpan !== undefined && previousSpan[0] <= firstRevision && previousSpan[1] === lastRevision)
       continue;
-    // Never extend a span whose start time is unknown (0). The revisions that are merged into it would lose their start time too.
+    // Never extend a span whose start time is unknown (0). The revisions that are merged into it would lose
+    // their start time too.
     const isInSameTimeStep =
       previousSpan !== undefined &&
       previousSpan[2] > 0 &&
@@ -64,7 +69,9 @@ export function findRevisionTimes(
   return revisions.flatMap((revision) => {
     const index = findFirstSpanFrom(spansWithStartTime, revision);
     const earliest = (
-      (spansWithStartTime[index]?.[0] ?? Infinity) <= revision ? spansWithStartTime[index] : spansWithStartTime[index - 1]
+      (spansWithStartTime[index]?.[0] ?? Infinity) <= revision
+        ? spansWithStartTime[index]
+        : spansWithStartTime[index - 1]
     )?.[2];
     const latest = spans[findFirstSpanFrom(spans, revision)]?.[3];
     if (earliest === undefined || latest === undefined) return [];

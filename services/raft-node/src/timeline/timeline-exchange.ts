@@ -14,14 +14,20 @@ export interface TimelineExchangeDependencies {
 
 interface Peer {
   polledAt: number;
-  /** Marks how much of the peer's timeline this member has received, so that a poll fetches only what is new. */
+  /**
+   * Marks how much of the peer's timeline this member has received, so that a poll fetches only what is new.
+   */
   cursor: TimelineCursor;
   /** Whether the peer has answered the last poll. `undefined`: not known yet. */
   isResponsive?: boolean;
 }
 
 const RESPONSE_TIMEOUT_MS = 1000;
-/** The intervals at which peers are polled. `often` applies while there is no leader, and to peers that haven't answered. Members push new events immediately, so polls only fetch lost updates and detect unresponsive peers. */
+/**
+ * The intervals at which peers are polled. `often` applies while there is no leader, and to peers that
+ * haven't answered. Members push new events immediately, so polls only fetch lost updates and detect
+ * unresponsive peers.
+ */
 const POLL_INTERVAL_MS = { usual: 10_000, often: 1000 };
 
 /**
@@ -62,7 +68,10 @@ export class TimelineExchange {
   tick(shouldPollOften: boolean): void {
     const now = this.dependencies.clock.now();
     for (const [member, peer] of this.#peers) {
-      if (now - peer.polledAt < (shouldPollOften || peer.isResponsive !== true ? POLL_INTERVAL_MS.often : POLL_INTERVAL_MS.usual))
+      if (
+        now - peer.polledAt <
+        (shouldPollOften || peer.isResponsive !== true ? POLL_INTERVAL_MS.often : POLL_INTERVAL_MS.usual)
+      )
         continue;
       peer.polledAt = now;
       this.#poll(member, peer);

@@ -9,7 +9,10 @@ import type { TimelineContents } from "./timeline-store";
 
 const TIMELINE_FILE_NAME = "timeline.json";
 export const TIMELINE_FORMAT = 1;
-/** How long a change of the timeline waits before it is saved to the file. A new event is saved `soon`. The write times of revisions and the counts of repeated events change all the time, so they are saved `later`. */
+/**
+ * How long a change of the timeline waits before it is saved to the file. A new event is saved `soon`. The
+ * write times of revisions and the counts of repeated events change all the time, so they are saved `later`.
+ */
 const SAVE_DELAY_MS = { soon: 100, later: 3000 };
 
 const TIMELINE_FILE_SCHEMA = {
@@ -38,7 +41,9 @@ interface TimelineOwner {
 export function readTimeline(owner: TimelineOwner, revision: number): TimelineContents {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start
   const storedTimeline = tryReadJsonFile(join(owner.dataDir, TIMELINE_FILE_NAME), TIMELINE_FILE_SCHEMA);
-  // A restore gives the data directory a new id. The revision numbers in the file then refer to other changes, so the whole timeline is discarded. `--force-new-cluster` gives the cluster a new id. Then only the spans beyond the current revision are discarded.
+  // A restore gives the data directory a new id. The revision numbers in the file then refer to other
+  // changes, so the whole timeline is discarded. `--force-new-cluster` gives the cluster a new id. Then only
+  // the spans beyond the current revision are discarded.
   if (storedTimeline?.directoryId !== owner.directoryId) return {};
   const { events, spans, clusterId } = storedTimeline;
   return { events, spans: clusterId === owner.clusterId ? spans : spansUpTo(spans, revision) };

@@ -11,7 +11,10 @@ import { mergeSpans, findRevisionTimes } from "./revision-spans";
 
 export type TimelineContents = Pick<TimelineResponse, "events" | "spans">;
 
-/** Holds a member's timeline in memory: the cluster's notable events, such as elections and alarms, and the times at which revisions were written. It has no clock. */
+/**
+ * Holds a member's timeline in memory: the cluster's notable events, such as elections and alarms, and the
+ * times at which revisions were written. It has no clock.
+ */
 export class TimelineStore {
   /** The recorded cluster events, oldest first. */
   events: readonly EventRecord[] = [];
@@ -21,7 +24,10 @@ export class TimelineStore {
    * For each event id: the event as JSON, and the value of the change counter when the event last changed.
    */
   #eventVersions = new Map<string, { readonly json: string; readonly change: number }>();
-  /** Rises whenever an event is added or updated. Peers use it to fetch only the events that changed since their last poll. */
+  /**
+   * Rises whenever an event is added or updated. Peers use it to fetch only the events that changed since
+   * their last poll.
+   */
   #changeCounter = 0;
 
   /** @param changed Called after each change. `isNew` is true if an event was added, and not only updated. */
@@ -30,7 +36,10 @@ export class TimelineStore {
     private readonly changed: (isNew: boolean) => void,
   ) {}
 
-  /** Adds events and revision spans. They come from other processes or from a file, so malformed ones are skipped. */
+  /**
+   * Adds events and revision spans. They come from other processes or from a file, so malformed ones are
+   * skipped.
+   */
   add({ events, spans }: TimelineContents): void {
     if (Array.isArray(spans) && spans.length > 0) this.#addSpans(spans.filter(isSpan));
     if (Array.isArray(events) && events.length > 0) this.#addEvents(events.filter(isEventRecord));
@@ -52,7 +61,11 @@ export class TimelineStore {
     };
   }
 
-  /** Returns how often an on/off condition, such as an alarm, has been switched. Each switch is an event, with the ids `<subject>/1`, `<subject>/2` and so on. The first switch turns the condition on, so an odd result means that it is on. */
+  /**
+   * Returns how often an on/off condition, such as an alarm, has been switched. Each switch is an event, with
+   * the ids `<subject>/1`, `<subject>/2` and so on. The first switch turns the condition on, so an odd result
+   * means that it is on.
+   */
   lastToggle(subject: string): number {
     const prefix = `${subject}/`;
     const toggleNumbers = this.events.map(({ id }) =>
@@ -85,7 +98,8 @@ export class TimelineStore {
         return [event.id, json === version?.json ? version : { json, change: (this.#changeCounter += 1) }];
       }),
     );
-    if (this.#changeCounter > changeCounterBefore) this.changed(this.events.some(({ id }) => !oldVersions.has(id)));
+    if (this.#changeCounter > changeCounterBefore)
+      this.changed(this.events.some(({ id }) => !oldVersions.has(id)));
   }
 }
 

@@ -66,7 +66,11 @@ export class Timeline {
         isRecorded?: true;
       }
     | undefined;
-  /** Set while this member leads. `after` is the index of the last entry from earlier terms. `seen` is the store's revision at the last check, with the time of that check. It is unset until the entry at `after` is applied. */
+  /**
+   * Set while this member leads. `after` is the index of the last entry from earlier terms. `seen` is the
+   * store's revision at the last check, with the time of that check. It is unset until the entry at `after`
+   * is applied.
+   */
   #leaderState:
     { readonly after: number; seen?: { readonly revision: number; readonly time: number } } | undefined;
   /** False while a follower replays the log, whose old entries must not be recorded as new events. */
@@ -130,7 +134,8 @@ export class Timeline {
   recovered(ancestor: Ancestor): void {
     const { clusterId, fork, isFailover } = ancestor;
     const revisionSuffix = fork === undefined ? "" : `, at its revision ${fork.revision}`;
-    // A recovery that keeps the data directory also keeps the timeline. The timeline may therefore contain several such recoveries, and each needs its own event id.
+    // A recovery that keeps the data directory also keeps the timeline. The timeline may therefore contain
+    // several such recoveries, and each needs its own event id.
     this.#recordOnce(continuesLog(ancestor) ? `failover/${hexId(clusterId)}` : "recovered", {
       kind: "recovered",
       text: `${isFailover === true ? "a failover" : "quorate recover"} has made this cluster from cluster ${hexId(clusterId)}${revisionSuffix}`,
@@ -152,7 +157,8 @@ export class Timeline {
     const query = parseJsonOrEmpty<TimelineQuery>(json);
     const ownClusterId = hexId(this.options.clusterId);
     if ((query.clusterId ?? ownClusterId) !== ownClusterId) return "{}";
-    // Only queries from members carry a cluster id. A member sends its events to all members itself. Events from any other process (`told`) must be forwarded to the other members.
+    // Only queries from members carry a cluster id. A member sends its events to all members itself. Events
+    // from any other process (`told`) must be forwarded to the other members.
     if (query.clusterId === undefined && query.told !== undefined)
       this.#exchange.broadcast({ events: query.told });
     if (query.revisions !== undefined) this.#recordRevisionTimes();
@@ -234,7 +240,10 @@ export class Timeline {
     this.#recordRevisionTimes();
   }
 
-  /** How long each unresponsive member has been silent, in milliseconds, by member id in hexadecimal. The times restart with each new leader. */
+  /**
+   * How long each unresponsive member has been silent, in milliseconds, by member id in hexadecimal. The
+   * times restart with each new leader.
+   */
   get unresponsiveMs(): Record<string, number> {
     const now = this.dependencies.wallClock();
     const unresponsive = [...this.#memberResponsiveness].filter(([, { isResponsive }]) => !isResponsive);
@@ -263,7 +272,8 @@ export class Timeline {
     else if (isLeaderless)
       for (const { id } of this.#membership.members)
         this.#recordResponsiveness(id, this.#exchange.isResponsive(id));
-    if (this.#leaderState !== undefined || isLeaderless) this.#recordResponsiveness(this.options.memberId, true);
+    if (this.#leaderState !== undefined || isLeaderless)
+      this.#recordResponsiveness(this.options.memberId, true);
   }
 
   #memberName(member: MemberId): string {
@@ -275,7 +285,8 @@ export class Timeline {
   }
 
   #recordOnce(id: string, event: EventFields): void {
-    if (!this.dependencies.store.events.some((storedEvent) => storedEvent.id === id)) this.#recordEvent(id, event);
+    if (!this.dependencies.store.events.some((storedEvent) => storedEvent.id === id))
+      this.#recordEvent(id, event);
   }
 
   /**
@@ -322,8 +333,13 @@ export class Timeline {
       this.#memberResponsiveness.set(member, { isResponsive, since: now });
     const responsiveness = this.#memberResponsiveness.get(member)!;
     const isLeader = this.#leaderState !== undefined;
-    // Another member may record the opposite of what this member has recorded. Only the leader then records its own view again. Otherwise two members that disagree would correct each other for ever.
-    if ((responsiveness.isRecorded && !isLeader) || (!isResponsive && now - responsiveness.since < OUTAGE_MS_MIN)) return;
+    // Another member may record the opposite of what this member has recorded. Only the leader then records
+    // its own view again. Otherwise two members that disagree would correct each other for ever.
+    if (
+      (responsiveness.isRecorded && !isLeader) ||
+      (!isResponsive && now - responsiveness.since < OUTAGE_MS_MIN)
+    )
+      return;
     const name = this.#memberName(member);
     const memberId = hexId(member);
     // A member without a leader may itself be cut off, so it doesn't claim that the other member is down.
@@ -340,7 +356,11 @@ export class Timeline {
     responsiveness.isRecorded = true;
   }
 
-  /** Whether a member has ever started. A newly added member that hasn't started isn't reported as down. A member normally publishes its name and addresses at its first start. But having them is no proof of a start, because self-healing sets them in advance. */
+  /**
+   * Whether a member has ever started. A newly added member that hasn't started isn't reported as down. A
+   * member normally publishes its name and addresses at its first start. But having them is no proof of a
+   * start, because self-healing sets them in advance.
+   */
   #hasStarted(member: MemberId): boolean {
     const { name = "", clientUrls = [] } = this.#membership.members.find(({ id }) => id === member) ?? {};
     const findEvent = (prefix: string): EventRecord | undefined =>
@@ -383,7 +403,8 @@ export class Timeline {
     const summary = this.dependencies.store.events.findLast((event) => event.id === id);
     // The summary already has this text, so another member has counted this occurrence.
     if (summary?.text === text) return;
-    // When members merge their copies of a summary, the text with the latest `until` wins. So `until` must rise.
+    // When members merge their copies of a summary, the text with the latest `until` wins. So `until` must
+    // rise.
     const until = Math.max(now, (summary?.until ?? 0) + 1);
     const counterKey = `term ${this.#leadership?.term}`;
     const counts = { [counterKey]: (summary?.counts?.[counterKey] ?? 0) + 1 };

@@ -3,7 +3,10 @@ import type { RevisionTraces } from "@quorate/protocol";
 import type { FeedSpan } from "@quorate/wire";
 
 export interface FeedPositionBatcherOptions {
-  /** How long an update of the store's revision may be delayed in order to merge it with later updates, in milliseconds. */
+  /**
+   * How long an update of the store's revision may be delayed in order to merge it with later updates, in
+   * milliseconds.
+   */
   readonly delayMs: number;
 }
 
@@ -30,7 +33,9 @@ export class FeedPositionBatcher {
    * @param span A range of revisions. It must begin where the previously added span ended.
    */
   add(span: FeedSpan, traces?: RevisionTraces): void {
-    traces?.forEach((traceparent, revision) => (this.#pendingTraces ??= new Map()).set(revision, traceparent));
+    traces?.forEach((traceparent, revision) =>
+      (this.#pendingTraces ??= new Map()).set(revision, traceparent),
+    );
     this.#pendingSpan = { ...span, prevRevision: (this.#pendingSpan ?? span).prevRevision };
     this.#flushTimer ??= this.dependencies.clock.setTimer(this.options.delayMs, () => this.flush());
   }

@@ -37,7 +37,11 @@ import type { ApplierMessage, FeedMode, FeedReport } from "../messages/applier-m
  * Fan-outs renew their request at least once a second.
  */
 const FEED_SUBSCRIPTION_TTL_MS = 4000;
-/** Fan-outs without watchers get only position updates, which state the store's revision. Such an update may be delayed for this many milliseconds, in order to merge it with later ones. A fan-out that gets its first watcher sends a request, which flushes the delayed update. */
+/**
+ * Fan-outs without watchers get only position updates, which state the store's revision. Such an update may
+ * be delayed for this many milliseconds, in order to merge it with later ones. A fan-out that gets its first
+ * watcher sends a request, which flushes the delayed update.
+ */
 const POSITION_DELAY_MS = 50;
 /**
  * The maximum number of history reads in progress. Further requests get no response, and the fan-outs retry
@@ -49,7 +53,10 @@ const HISTORY_READS_MAX = 64;
  * fan-out is elected. The publisher renews its election every second.
  */
 const PUBLISHER_TTL_MS = 3000;
-/** The maximum interval between two election requests of a fan-out that wants to be the publisher. Normally it sends one every second. */
+/**
+ * The maximum interval between two election requests of a fan-out that wants to be the publisher. Normally it
+ * sends one every second.
+ */
 const ELECTION_REQUEST_INTERVAL_MS_MAX = 1500;
 /**
  * A history read that the applier hasn't answered within this time is dropped. Fan-outs ask again after 2 s.
@@ -101,12 +108,18 @@ export class FeedServer {
   readonly #positionBatcher: FeedPositionBatcher;
   /** Reads that wait for the applier, oldest first. */
   readonly #pendingHistoryReads = new Map<number, PendingHistoryRead>();
-  /** The trace context of a traced request whose events are in the next feed batch. It is sent with the batch, so that fan-outs can add their delivery spans to the request's trace. */
+  /**
+   * The trace context of a traced request whose events are in the next feed batch. It is sent with the batch,
+   * so that fan-outs can add their delivery spans to the request's trace.
+   */
   nextTrace: TraceContext | undefined;
   #nextHistoryReadId = 1;
   #publishedRevision = 0 as Revision;
   readonly #subscribers: FeedSubscribers;
-  /** How much detail the applier puts into the feed, from nothing ("off") to events with previous values ("full"). */
+  /**
+   * How much detail the applier puts into the feed, from nothing ("off") to events with previous values
+   * ("full").
+   */
   #mode: FeedMode = "off";
   #modeExpiryTimer: Timer | undefined;
   #hasWarnedOfMalformedRequest = false;
@@ -164,7 +177,9 @@ export class FeedServer {
     const { withEvents, withoutEvents } = this.#subscribers.subjects(now);
     const headers = traceHeaders(trace);
     for (const subject of withEvents) {
-      // The applier may have encoded this batch before it learned that the fan-outs want events or previous values. In that case only the batch's range of revisions is published, and watchers read the events from history.
+      // The applier may have encoded this batch before it learned that the fan-outs want events or previous
+      // values. In that case only the batch's range of revisions is published, and watchers read the events
+      // from history.
       const hasRequestedContent =
         batch !== undefined && !(withoutPrevious && this.#subscribers.wantsPrevious(subject, now));
       this.#publish(subject, hasRequestedContent ? batch : encodeBareBatch(span, traces), headers);
@@ -187,7 +202,8 @@ export class FeedServer {
     const { clusterId, memberId } = this.options;
     const now = clock.now();
     const expiresAt = now + FEED_SUBSCRIPTION_TTL_MS;
-    // A request that can't be decoded is treated as a request for revisions without events, which is the cheapest kind of feed.
+    // A request that can't be decoded is treated as a request for revisions without events, which is the
+    // cheapest kind of feed.
     const {
       events: wantsEvents = false,
       withoutPrev = false,
@@ -234,7 +250,8 @@ export class FeedServer {
     if (mode !== this.#mode) applier.tell({ kind: "feed", mode });
     this.#mode = mode;
     this.#modeExpiryTimer?.cancel();
-    this.#modeExpiryTimer = mode === "off" ? undefined : clock.setTimer(until - now, () => this.#updateFeedMode());
+    this.#modeExpiryTimer =
+      mode === "off" ? undefined : clock.setTimer(until - now, () => this.#updateFeedMode());
   }
 
   #handleElectionRequest({ payload, reply }: InboundMessage): void {

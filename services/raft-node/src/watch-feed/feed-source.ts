@@ -38,7 +38,10 @@ export const FEED_BYTES_MAX = 4 * 1024 * 1024;
  * batch, and past events on request.
  */
 export class FeedSource {
-  /** How much detail the fan-outs want: "off" is nothing, "bare" only revisions, "events" the events, and "full" the events with previous values. */
+  /**
+   * How much detail the fan-outs want: "off" is nothing, "bare" only revisions, "events" the events, and
+   * "full" the events with previous values.
+   */
   mode: FeedMode = "off";
   readonly #historyRequests = new Deque<HistoryMessage>();
   readonly #encodedUsers = new EncodedUsers();

@@ -18,7 +18,10 @@ interface FeedSubscription {
   readonly previousUntil: Instant;
 }
 
-/** For each feed mode, the field of a subscription that says until when that mode is wanted. The most detailed mode comes first. */
+/**
+ * For each feed mode, the field of a subscription that says until when that mode is wanted. The most detailed
+ * mode comes first.
+ */
 const EXPIRY_FIELD_BY_MODE = [
   ["full", "previousUntil"],
   ["events", "eventsUntil"],

@@ -21,7 +21,11 @@ const HISTORY_RESPONSE_BYTES_MAX = 1024 * 1024;
 /** Memory that an event takes in addition to its key and values. */
 const EVENT_OVERHEAD_BYTES = 100;
 
-/** The time budget for one history read or one batch of watch events. The time isn't measured, but estimated with the constants below. In practice this budget keeps the applier busy for about 20 ms. `history.bench.ts` measures the real times. */
+/**
+ * The time budget for one history read or one batch of watch events. The time isn't measured, but estimated
+ * with the constants below. In practice this budget keeps the applier busy for about 20 ms.
+ * `history.bench.ts` measures the real times.
+ */
 const TIME_BUDGET_MICROSECONDS = 12_000;
 /** The estimated time to read one event. */
 const EVENT_MICROSECONDS = 1;
@@ -55,11 +59,19 @@ export function encodeHistory(
   const costMeter = new EventCostMeter(view, withPrevious ? compactRevision : undefined);
   const bytesMax = Math.min(request.bytesMax, HISTORY_RESPONSE_BYTES_MAX);
   const events: Event[] = [];
-  /** The last revision to read. If the request starts in the middle of a revision, the response contains only the rest of that revision. */
+  /**
+   * The last revision to read. If the request starts in the middle of a revision, the response contains only
+   * the rest of that revision.
+   */
   const lastRevision = from.sub > 0 ? from.main : revision;
   let resumePosition = { main: (lastRevision + 1) as Revision, sub: 0 };
   let isFirstEvent = true;
-  for (const { event, isInRanges } of readRangeEvents(store, from, request.ranges, costMeter.addScannedRows)) {
+  for (const { event, isInRanges } of readRangeEvents(
+    store,
+    from,
+    request.ranges,
+    costMeter.addScannedRows,
+  )) {
     const { main, sub } = event;
     if (main > lastRevision) break;
     if (isInRanges) costMeter.add(event);
@@ -78,7 +90,10 @@ export function encodeHistory(
   const feedEvents = withPrevious
     ? withPreviousValues(view, events, compactRevision)
     : withoutPreviousValues(events);
-  return encodeHistoryEvents({ ...responseHeader, next: resumePosition, skipped: costMeter.skipped }, feedEvents);
+  return encodeHistoryEvents(
+    { ...responseHeader, next: resumePosition, skipped: costMeter.skipped },
+    feedEvents,
+  );
 }
 
 /**
@@ -136,7 +151,8 @@ class EventCostMeter {
     this.#microseconds += EVENT_MICROSECONDS;
     if (this.compactRevision === undefined || supersededRevision === 0) return;
     this.#microseconds += PREVIOUS_VALUE_LOOKUP_MICROSECONDS;
-    // `historyBytes` is the size of the previous value, if the stored event records it. Otherwise that value is looked up. The second change of a key within one revision never records the size.
+    // `historyBytes` is the size of the previous value, if the stored event records it. Otherwise that value
+    // is looked up. The second change of a key within one revision never records the size.
     this.#bytes +=
       historyBytes || (previousKeyValue(this.view, event, this.compactRevision)?.value.length ?? 0);
   }

@@ -63,7 +63,9 @@ export class RetainedHistory {
       this.#compactions.push({ before: oldCompactRevision, after: newCompactRevision, at: this.clock.now() });
   }
 
-  /** Protects the history of a batch that was too large for the feed, so that its watchers can still read it. */
+  /**
+   * Protects the history of a batch that was too large for the feed, so that its watchers can still read it.
+   */
   retain(positionBeforeBatch: RetainedBatch["before"]): void {
     this.#pruneAndPeekBatch();
     this.#batches.push({ before: positionBeforeBatch, at: this.clock.now(), readAt: -Infinity });
@@ -72,7 +74,8 @@ export class RetainedHistory {
   /**
    * Records that a watcher reads the history from `revision` on.
    *
-   * @returns The older compact revision that applies to this read, or `undefined` if the requested history isn't retained.
+   * @returns The older compact revision that applies to this read, or `undefined` if the requested history
+   *   isn't retained.
    */
   read(revision: Revision): Revision | undefined {
     const positionBeforeOldestBatch = this.#pruneAndPeekBatch()?.before;

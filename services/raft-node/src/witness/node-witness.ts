@@ -49,7 +49,11 @@ export interface NodeWitnessDependencies {
   readonly membership: Membership;
 }
 
-/** A graceful stop waits twice, each time for at most this many election timeouts. Before the leadership transfer, the member waits for a new witness object. After the transfer, it waits for the remaining voters to claim that object. */
+/**
+ * A graceful stop waits twice, each time for at most this many election timeouts. Before the leadership
+ * transfer, the member waits for a new witness object. After the transfer, it waits for the remaining voters
+ * to claim that object.
+ */
 const STOP_WAIT_ELECTION_TIMEOUTS = 3;
 /**
  * How long a new voter stays unready at most while it waits for a new witness object, in election timeouts.
@@ -90,9 +94,14 @@ export class NodeWitness {
   #membership: Membership;
   #stopAnnouncedAt: number | undefined;
   #faultReportedAt = -Infinity;
-  /** The latest report from another voter that can't use the witness object. The report is valid until the time `until`. */
+  /**
+   * The latest report from another voter that can't use the witness object. The report is valid until the
+   * time `until`.
+   */
   #peerFault: { readonly object: string; readonly why: string; readonly until: number } | undefined;
-  /** The time at which this member stops waiting for a new witness object, and reports itself ready anyway. */
+  /**
+   * The time at which this member stops waiting for a new witness object, and reports itself ready anyway.
+   */
   #awaitsRenewalUntil: number | undefined;
 
   constructor(
@@ -158,7 +167,10 @@ export class NodeWitness {
     return Object.values(pickWitnessKeys(this.#membership.configuration));
   }
 
-  /** How long a member may know no leader before that counts as the loss of the leader. The time depends on whether there is a witness. */
+  /**
+   * How long a member may know no leader before that counts as the loss of the leader. The time depends on
+   * whether there is a witness.
+   */
   get leaderLostAfterMs(): number {
     return leaderLostAfterMs(this.options.electionTimeoutMs, this.witnessKeys.length > 0);
   }
@@ -171,7 +183,8 @@ export class NodeWitness {
   get awaitsRenewal(): boolean {
     const { status } = this;
     if (!this.#isWitnessInUse || status === undefined) {
-      // This member is a voter and needs no witness object, so it is ready, and never waits for one later. A learner may still have to wait, after its promotion.
+      // This member is a voter and needs no witness object, so it is ready, and never waits for one later. A
+      // learner may still have to wait, after its promotion.
       if (isVoter(this.#membership.configuration, this.options.memberId))
         this.#awaitsRenewalUntil = -Infinity;
       return false;

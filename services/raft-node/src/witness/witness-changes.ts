@@ -58,7 +58,10 @@ export class WitnessChanges {
   failure: string | undefined;
   #changeInProgress:
     { readonly address: string; readonly outcome: Promise<WitnessChangeOutcome> } | undefined;
-  /** The store address and the list of voters that last passed the test of the witness store. The value is kept until the change that needed the test is done, so that a retry skips the test. */
+  /**
+   * The store address and the list of voters that last passed the test of the witness store. The value is
+   * kept until the change that needed the test is done, so that a retry skips the test.
+   */
   #testedStoreAndVoters: string | undefined;
   /**
    * True if a voter was down during the last test of the store. That voter may be unable to write, so the
@@ -104,7 +107,8 @@ export class WitnessChanges {
       : undefined;
     if (plan === undefined) this.failure = undefined;
     else if (this.#rejectedStore?.address === address) this.failure = this.#rejectedStore.why;
-    // A missing majority doesn't count as a failed attempt. So the change begins without backoff as soon as enough voters are back.
+    // A missing majority doesn't count as a failed attempt. So the change begins without backoff as soon as
+    // enough voters are back.
     else if (plan.needsObject && !this.#isMajority(responsiveVoters(status())))
       this.failure ??= "a new object needs a majority of the voters";
     else if (clock.now() >= this.#nextAttemptAt) void this.#beginChange(plan);
@@ -201,12 +205,16 @@ export class WitnessChanges {
       await this.#testWitnessStore(address);
       this.#testedStoreAndVoters = plannedStoreAndVoters;
     }
-    // An operator may move the witness to another store while half of the voters serve alone. So a requested move needs no majority. The serving half then claims the new object at once, and that object provides no fault tolerance.
+    // An operator may move the witness to another store while half of the voters serve alone. So a requested
+    // move needs no majority. The serving half then claims the new object at once, and that object provides
+    // no fault tolerance.
     const isRequestedMove = address !== this.address;
     const witnessKey = needsObject ? await this.#createWitnessObject(address, !isRequestedMove) : undefined;
     const change = { kind: "witness", address, ...(witnessKey && { object: witnessKey }) } as const;
     const outcome = storeAndVoters() === plannedStoreAndVoters ? await this.#propose(change) : "refused";
-    // Delete the new object only after a definite refusal. If the outcome is unknown, the change may have been applied. The cluster would then be in a joint configuration whose object is missing, and could leave it only with a majority.
+    // Delete the new object only after a definite refusal. If the outcome is unknown, the change may have
+    // been applied. The cluster would then be in a joint configuration whose object is missing, and could
+    // leave it only with a majority.
     if (outcome === "refused" && witnessKey !== undefined)
       this.dependencies.stores.delete(witnessKey).catch(() => undefined);
     if (outcome !== "applied") return "busy";
@@ -234,7 +242,10 @@ export class WitnessChanges {
     this.#hasUntestedVoters = contenders.length < membership().configuration.incoming.length;
   }
 
-  /** Returns a voter's participant in the test of the witness store. Its `contend` method asks that voter to try to claim a test object. */
+  /**
+   * Returns a voter's participant in the test of the witness store. Its `contend` method asks that voter to
+   * try to claim a test object.
+   */
   #createContender(voter: MemberId, address: string): Contender {
     const { messages, membership } = this.dependencies;
     const name = memberNameOrId(membership(), voter);

@@ -20,11 +20,17 @@ import { headStartMs } from "./witness-rules";
 export interface WitnessObservation {
   /** The object's last known state. A failed request leaves it as it was. */
   readonly object?: StoredObject | undefined;
-  /** A committed entry that this member's log lacked. Another voter's progress note has revealed it. While this is set, the member must not use the witness object. */
+  /**
+   * A committed entry that this member's log lacked. Another voter's progress note has revealed it. While
+   * this is set, the member must not use the witness object.
+   */
   readonly missed?: EntryId | undefined;
   /** Why the last request has failed. */
   readonly failure?: string | undefined;
-  /** The sequence number of the request that made this observation. It is needed because responses may overtake each other. */
+  /**
+   * The sequence number of the request that made this observation. It is needed because responses may
+   * overtake each other.
+   */
   readonly request: number;
 }
 
@@ -80,7 +86,8 @@ export class WitnessClient {
 
   setConfiguration({ incomingObject, outgoingObject }: Configuration): void {
     const { status, lacks, logger } = this.dependencies;
-    // This leader has just committed a configuration change, so it has not been deposed, and should have every committed entry. If it lacks one that a progress note named, writes were lost.
+    // This leader has just committed a configuration change, so it has not been deposed, and should have
+    // every committed entry. If it lacks one that a progress note named, writes were lost.
     const { missed: missingEntry } = this.#observations.get(outgoingObject ?? "") ?? {};
     if (missingEntry !== undefined && status().role === "leader" && lacks(missingEntry))
       logger.error("the cluster serves without writes that the witness calls committed", {
@@ -108,7 +115,9 @@ export class WitnessClient {
         this.#accessStore(store, name, { voters, half }, signal),
       )
       .catch((error: unknown): WitnessAccessOutcome => ({ failure: messageOf(error) }));
-    // A progress note may show that this member lacks a committed entry. Raft is then told that the object is missing. A missing object grants no vote, and a leader replaces it with a new one. The replacement matters after all disks were rolled back: the old notes would otherwise block failovers for ever.
+    // A progress note may show that this member lacks a committed entry. Raft is then told that the object is
+    // missing. A missing object grants no vote, and a leader replaces it with a new one. The replacement
+    // matters after all disks were rolled back: the old notes would otherwise block failovers for ever.
     const state =
       outcome.missed === undefined ? (outcome.object ?? { kind: "unknown" }) : { kind: "missing" };
     const leaderHeadStartMs = headStartMs(maxOf([this.latencyMs, this.#highestVoterLatencyMs]));
@@ -155,7 +164,8 @@ export class WitnessClient {
     const committedEntries = progressNotes.map(({ committed }) => committed as EntryId);
     const missingEntry = forbiddingEntry(storedObject, committedEntries, { id, lacks });
     if (missingEntry !== undefined) return { object: storedObject, missed: missingEntry, failure: undefined };
-    // A progress note may say that this member has stopped, and `quorate recover` relies on that. So the member must withdraw such a note before it serves with a claimed witness.
+    // A progress note may say that this member has stopped, and `quorate recover` relies on that. So the
+    // member must withdraw such a note before it serves with a claimed witness.
     const ownStopNote = progressNotes.find(({ member, isStopped }) => member === id && isStopped);
     const mayServe = storedObject.kind === "claimed" ? storedObject.half.includes(id) : half !== undefined;
     if (ownStopNote !== undefined && mayServe)

@@ -7,7 +7,11 @@ import * as z from "zod";
 import { requestOnBootstrapSubject, serveBootstrapSubject } from "../messages/bootstrap-subject";
 
 const WITNESS_QUERY = z.discriminatedUnion("kind", [
-  /** Asks a voter to compete in claiming a test object, to check that the store lets only one claim win. `halves` has one id for each claim that the voter should attempt. If it is empty, the voter only checks that the object exists. */
+  /**
+   * Asks a voter to compete in claiming a test object, to check that the store lets only one claim win.
+   * `halves` has one id for each claim that the voter should attempt. If it is empty, the voter only checks
+   * that the object exists.
+   */
   z.object({ kind: z.literal("witness-race"), object: z.string(), halves: z.array(ID).readonly() }),
   /** Tells the leader that a voter is about to stop. */
   z.object({ kind: z.literal("witness-stop"), member: ID.transform((id) => id as MemberId) }),
@@ -33,7 +37,10 @@ const WITNESS_RESPONSE = z.object({
 export type WitnessQuery = z.infer<typeof WITNESS_QUERY>;
 export type WitnessResponse = z.infer<typeof WITNESS_RESPONSE>;
 
-/** Carries queries about the witness between members, as JSON. It uses the NATS subject that members also use to bootstrap a cluster, because only members may publish there. */
+/**
+ * Carries queries about the witness between members, as JSON. It uses the NATS subject that members also use
+ * to bootstrap a cluster, because only members may publish there.
+ */
 export class WitnessMessages {
   #subscription: Subscription | undefined;
 

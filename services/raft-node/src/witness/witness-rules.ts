@@ -17,7 +17,12 @@ export type LeaderStatus = Pick<RaftStatus, "memberId" | "configuration" | "peer
  * the store still accepts writes.
  */
 const IDLE_PROGRESS_NOTE_INTERVAL_MS = 3 * NOTE_INTERVAL_MS;
-/** After a network partition, both halves of the voters race to claim the witness object, and the leader's half gets a head start. The head start is the time of `requests` requests to the store, plus `marginMs`. A claim takes three sequential requests. The margin allows for a busy machine, and for a first attempt that fails. */
+/**
+ * After a network partition, both halves of the voters race to claim the witness object, and the leader's
+ * half gets a head start. The head start is the time of `requests` requests to the store, plus `marginMs`. A
+ * claim takes three sequential requests. The margin allows for a busy machine, and for a first attempt that
+ * fails.
+ */
 const LEADER_HEAD_START = { requests: 3, marginMs: 300 };
 
 export interface WitnessPlan {

@@ -24,7 +24,8 @@ export interface WitnessKnowledge {
  */
 export function computeWitnessStatus(knowledge: WitnessKnowledge): WitnessFacts {
   const { configuration, hasLeader, observationOf } = knowledge;
-  // The progress notes of other voters may name entries that this voter lacks. Report that only while this voter has no leader. A healthy follower also lags behind these notes now and then, but it has a leader.
+  // The progress notes of other voters may name entries that this voter lacks. Report that only while this
+  // voter has no leader. A healthy follower also lags behind these notes now and then, but it has a leader.
   const isBehind =
     !hasLeader &&
     Object.values(pickWitnessKeys(configuration)).some(
@@ -41,7 +42,9 @@ function computeWitnessState({
   observationOf,
 }: WitnessKnowledge): WitnessFacts {
   const { incoming, incomingObject, outgoingObject } = configuration;
-  // A joint configuration has two witness objects. If half of the voters have claimed the outgoing object, that half serves alone until the change ends. But the change may have ended without this voter knowing. So the incoming object is checked for a claim first.
+  // A joint configuration has two witness objects. If half of the voters have claimed the outgoing object,
+  // that half serves alone until the change ends. But the change may have ended without this voter knowing.
+  // So the incoming object is checked for a claim first.
   for (const witnessKey of [incomingObject, outgoingObject].filter((key) => key !== undefined)) {
     const { object: storedObject, failure = changeFailure } = observationOf(witnessKey) ?? {};
     const claimingVoters =

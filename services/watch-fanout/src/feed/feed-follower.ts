@@ -55,7 +55,10 @@ const CUT_OFF_AFTER_MS_MIN = 3000;
  * node, which reports a leader now and then, would never count as cut off.
  */
 const STABLE_LEADER_MS = 3000;
-/** The member in this process counts as stuck if the leader reports a later revision this many times, and the member applies nothing meanwhile. */
+/**
+ * The member in this process counts as stuck if the leader reports a later revision this many times, and the
+ * member applies nothing meanwhile.
+ */
 const RESPONSES_UNTIL_STUCK = 5;
 
 export type FeedMessage =
@@ -122,9 +125,15 @@ export class FeedFollower {
    * response.
    */
   #lastRequestNumber = 0;
-  /** How many responses from the followed node have reported no leader. The count is reset when that node has a stable leader. */
+  /**
+   * How many responses from the followed node have reported no leader. The count is reset when that node has
+   * a stable leader.
+   */
   #leaderlessResponses = 0;
-  /** The time spent without a leader, summed up since the last stable leader. The sum isn't reset when the fan-out switches nodes, because the next node may have no leader either. */
+  /**
+   * The time spent without a leader, summed up since the last stable leader. The sum isn't reset when the
+   * fan-out switches nodes, because the next node may have no leader either.
+   */
   #leaderlessMs = 0;
   /**
    * The time since which every response of the followed node has reported a leader. `undefined` if the latest
@@ -133,7 +142,10 @@ export class FeedFollower {
   #hasLeaderSince: number | undefined;
   #wantsEvents = false;
   #wantsPreviousValues = false;
-  /** The time of the last response from a node, or of the last "feed-lost" message. The feed counts as lost `FEED_LOST_AFTER_MS` later. */
+  /**
+   * The time of the last response from a node, or of the last "feed-lost" message. The feed counts as lost
+   * `FEED_LOST_AFTER_MS` later.
+   */
   #feedLostTimerStartedAt: number;
   /** When the followed node last responded with its position (its current revision). */
   #lastPositionAt: number | undefined;

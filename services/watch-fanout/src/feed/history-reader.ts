@@ -22,7 +22,11 @@ const READ_TIMEOUT_MS = { min: 2000, max: 60_000 };
  */
 const EMPTY_HOME_READS_MAX = 50;
 
-/** How long history reads avoid the member in this process. If the member hadn't reached some revisions yet, it is avoided for those revisions, for `lacking`. After a failed read it is avoided for all revisions, for `failed`. */
+/**
+ * How long history reads avoid the member in this process. If the member hadn't reached some revisions yet,
+ * it is avoided for those revisions, for `lacking`. After a failed read it is avoided for all revisions, for
+ * `failed`.
+ */
 const AVOID_HOME_MS = { lacking: 1000, failed: 30_000 };
 
 /** The result of a history query whose revisions have been compacted. */
@@ -126,7 +130,8 @@ export class HistoryReader {
       const isEmpty = response?.kind === "events" && !isAfter(response.next, query.from);
       if (earlierCompactedResult !== undefined && this.#shouldGiveUpOnHomeMember(isRefused, isEmpty))
         return this.dependencies.fanout.tell({ kind: "history", read: earlierCompactedResult });
-      // A revision may have several events. Discard a response that starts at another one of them than requested, because it would repeat events.
+      // A revision may have several events. Discard a response that starts at another one of them than
+      // requested, because it would repeat events.
       if (response === undefined || (response.kind === "events" && response.fromSub !== query.from.sub)) {
         follower.checkNode(member);
         return this.#requests.pause();

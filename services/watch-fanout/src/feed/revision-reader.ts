@@ -15,7 +15,10 @@ export interface RevisionQuery {
    * request is waiting.
    */
   readonly requestNumber: number;
-  /** False if the query needs no quorum. That is so when the followed node's version of the users and roles is sufficient. */
+  /**
+   * False if the query needs no quorum. That is so when the followed node's version of the users and roles is
+   * sufficient.
+   */
   readonly linearizable: boolean;
 }
 

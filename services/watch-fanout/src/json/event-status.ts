@@ -19,7 +19,10 @@ export interface EventStatus {
   readonly published_revision?: string;
   /** The NATS subject on which the changes of the requested key or prefix appear. */
   readonly subject: string;
-  /** Set if `--event-prefixes` allows publishing only some of the keys under `subject`. It lists the subjects that are published. */
+  /**
+   * Set if `--event-prefixes` allows publishing only some of the keys under `subject`. It lists the subjects
+   * that are published.
+   */
   readonly only?: readonly string[];
 }
 

@@ -115,7 +115,9 @@ function toWatchRequest(json: JsonValue, encoding: JsonEncoding): JsonWatchReque
 function parseStartRevision(startRevision: JsonValue | undefined): ResumePosition {
   if (startRevision === undefined || startRevision === null) return FROM_NOW;
   const position =
-    typeof startRevision === "object" || typeof startRevision === "boolean" ? undefined : parseResumePosition(`${startRevision}`);
+    typeof startRevision === "object" || typeof startRevision === "boolean"
+      ? undefined
+      : parseResumePosition(`${startRevision}`);
   if (position !== undefined) return position;
   throw new JsonRequestError(
     `start_revision: it must be a revision, or the next_revision of a message, not ${describeValue(startRevision)}`,

@@ -56,7 +56,10 @@ export class JsonWatch {
     return this.#sentBytes >= this.options.watchBytes;
   }
 
-  /** Yields the JSON messages for one item of the watcher's output, in order. An item is a batch of events, or a notice such as "created" or "compacted". */
+  /**
+   * Yields the JSON messages for one item of the watcher's output, in order. An item is a batch of events, or
+   * a notice such as "created" or "compacted".
+   */
   *messages(item: WatchItem, origin: WatchOrigin, traces?: RevisionTraces): Generator<string, void> {
     switch (item.kind) {
       case "created":
@@ -81,7 +84,8 @@ export class JsonWatch {
   heartbeat(revision: Revision, isBehind: boolean, origin: WatchOrigin): string {
     if (!isBehind && this.#resumePosition.revision <= revision)
       this.#resumePosition = { revision: (revision + 1) as Revision, events: 0 };
-    // While the watch is catching up, the header's revision must stay below the revisions of the unsent events.
+    // While the watch is catching up, the header's revision must stay below the revisions of the unsent
+    // events.
     const headerRevision = isBehind
       ? Math.min(revision, Math.max(0, this.#resumePosition.revision - 1))
       : revision;
@@ -99,7 +103,12 @@ export class JsonWatch {
   /** Returns the last message of a watch that can't be resumed. */
   canceledMessage(reason: string, fields: { readonly [name: string]: JsonValue } = {}): string {
     this.#lastSequenceNumber += 1;
-    return JSON.stringify({ sequence: this.#lastSequenceNumber, canceled: true, cancel_reason: reason, ...fields });
+    return JSON.stringify({
+      sequence: this.#lastSequenceNumber,
+      canceled: true,
+      cancel_reason: reason,
+      ...fields,
+    });
   }
 
   #compactedMessage(compactRevision: Revision, origin: WatchOrigin): string {
@@ -132,7 +141,8 @@ export class JsonWatch {
       // Skip events that the subscriber has already received from an earlier watch.
       if (revision === from.revision && earlierEventsOfRevision < from.events) continue;
       if (eventTextBytes >= this.options.messageBytes) {
-        // The message is full, so send it without the current event. Its header has the revision before that event's.
+        // The message is full, so send it without the current event. Its header has the revision before that
+        // event's.
         yield this.#eventsMessage(eventTexts, (revision - 1) as Revision, origin);
         eventTexts = [];
         eventTextBytes = 0;

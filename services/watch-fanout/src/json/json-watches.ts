@@ -17,7 +17,10 @@ import type { JsonEncoding } from "./json-request";
 
 /** Messages about JSON watches that the fan-out's actor sends to itself. */
 export type JsonWatchesMessage =
-  /** The stream's deliveries (batches of events) up to the number `sequence` have been published. That frees their space in the stream's flow-control window. */
+  /**
+   * The stream's deliveries (batches of events) up to the number `sequence` have been published. That frees
+   * their space in the stream's flow-control window.
+   */
   | { readonly kind: "json-sent"; readonly stream: StreamId; readonly sequence: number }
   /** The result of a heartbeat: whether anybody still subscribes to the watch's inbox. */
   | { readonly kind: "json-heartbeat"; readonly stream: StreamId; readonly hasSubscriber: boolean };
@@ -70,9 +73,12 @@ const ONLY_WATCHER_NUMBER = 1 as WatcherNumber;
 const RESERVED_STREAM_ID_COUNT = 2n ** 32n;
 
 /**
- * Manages the JSON watches of plain NATS clients, which send one request and then only read. The `WatchHub` matches events to watchers. There, each JSON watch is a stream with one watcher.
+ * Manages the JSON watches of plain NATS clients, which send one request and then only read. The `WatchHub`
+ * matches events to watchers. There, each JSON watch is a stream with one watcher.
  *
- * The subscriber sends no acknowledgements. It detects a lost message by a gap in the sequence numbers, and a stopped fan-out by missing heartbeats. The fan-out learns from the broker when nobody subscribes to the inbox any more.
+ * The subscriber sends no acknowledgements. It detects a lost message by a gap in the sequence numbers, and a
+ * stopped fan-out by missing heartbeats. The fan-out learns from the broker when nobody subscribes to the
+ * inbox any more.
  */
 export class JsonWatches {
   readonly #watches = new Map<StreamId, ActiveWatch>();
@@ -109,7 +115,10 @@ export class JsonWatches {
     for (const [stream, { application }] of this.#watches) yield [stream, application];
   }
 
-  /** Opens a stream for a JSON watch at the `WatchHub`, which matches events to watchers. Returns the stream's id, and the command that creates its watcher. */
+  /**
+   * Opens a stream for a JSON watch at the `WatchHub`, which matches events to watchers. Returns the stream's
+   * id, and the command that creates its watcher.
+   */
   open(
     hub: WatchHub,
     { request, inbox, application }: Omit<JsonOpenMessage, "kind">,
@@ -189,7 +198,11 @@ export class JsonWatches {
       if (positionDelivery === undefined) continue;
       this.deliver(hub, positionDelivery, origin);
       if (!this.#watches.has(stream)) continue;
-      const message = activeWatch.watch.heartbeat(positionDelivery.revision, positionDelivery.behind.length > 0, origin);
+      const message = activeWatch.watch.heartbeat(
+        positionDelivery.revision,
+        positionDelivery.behind.length > 0,
+        origin,
+      );
       const { inbox, encoding } = activeWatch;
       this.dependencies.sendHeartbeat({ stream, inbox, payload: utf8(message), encoding });
     }

@@ -35,7 +35,9 @@ const ONLY_WATCHER_NUMBER = 1 as WatcherNumber;
 const EVERY_KEY: KeyRange = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
 
 interface PublishedPosition {
-  /** The sequence number of the last delivery (a batch of events from the watch stream) that was published. */
+  /**
+   * The sequence number of the last delivery (a batch of events from the watch stream) that was published.
+   */
   readonly sequence: number;
   /** The last revision in that delivery. */
   readonly revision: Revision;
@@ -83,7 +85,10 @@ export class EventPublisher {
     return this.#publishedRevision;
   }
 
-  /** Records the revision at which the fan-out begins to receive events. The first election of a publisher takes seconds, and the events from that time must still be published. */
+  /**
+   * Records the revision at which the fan-out begins to receive events. The first election of a publisher
+   * takes seconds, and the events from that time must still be published.
+   */
   onHubOpened(revision: Revision): void {
     if (this.#firstFollowedRevision === undefined || revision < this.#firstFollowedRevision)
       this.#firstFollowedRevision = revision;
@@ -104,7 +109,10 @@ export class EventPublisher {
     if (!this.#isStreamOpen) this.#startPublishing(hub);
   }
 
-  /** Called when the fan-out has discarded its `WatchHub`, which held all watch streams. The publisher's stream is then closed too. */
+  /**
+   * Called when the fan-out has discarded its `WatchHub`, which held all watch streams. The publisher's
+   * stream is then closed too.
+   */
   hubLost(): void {
     this.#isStreamOpen = false;
     if (this.#positionBeingFlushed !== undefined) this.#positionBeingFlushed = "void";

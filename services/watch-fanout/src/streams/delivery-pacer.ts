@@ -2,10 +2,18 @@ import type { Clock } from "@quorate/base";
 import type { MemoryPressure } from "@quorate/memory";
 import type { WatchDelivery, WatchHub } from "@quorate/watch";
 
-/** How long to pause after one turn's maximum of large deliveries has been sent. `short` applies while memory is low, and `full` while it is critical. During the pause the sockets drain and free memory, and clients that don't read are disconnected. */
+/**
+ * How long to pause after one turn's maximum of large deliveries has been sent. `short` applies while memory
+ * is low, and `full` while it is critical. During the pause the sockets drain and free memory, and clients
+ * that don't read are disconnected.
+ */
 const MEMORY_PRESSURE_PAUSE_MS = { short: 30, full: 250 };
 
-/** Paces the sending of large deliveries (messages with events for a subscriber). In each turn it takes only a limited number of bytes from the `WatchHub`, where deliveries wait. While memory is low, it pauses between turns. */
+/**
+ * Paces the sending of large deliveries (messages with events for a subscriber). In each turn it takes only a
+ * limited number of bytes from the `WatchHub`, where deliveries wait. While memory is low, it pauses between
+ * turns.
+ */
 export class DeliveryPacer {
   #isPaused = false;
   #hasReadHistoryInPause = false;

@@ -346,7 +346,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
       this.#streams.onUsersChanged();
       if (this.areEventsForbidden) this.#eventPublisher.suppress(this.#hub, revision);
     }
-    // As in etcd, a cluster without users serves watches even without a quorum. So in such a cluster the revision need not be confirmed by a linearizable read.
+    // As in etcd, a cluster without users serves watches even without a quorum. So in such a cluster the
+    // revision need not be confirmed by a linearizable read.
     if (isCurrent || !this.#permissions.hasUsers) this.#streams.onLeaderRevision(requestNumber, revision);
   }
 
@@ -377,7 +378,9 @@ export class FanoutActor implements Actor<FanoutMessage> {
     const { read } = message;
     this.#pacer.onHistoryRead();
     if ("compactRevision" in read) return this.#hub?.historyCompacted(read.compactRevision, read);
-    // These events may come from a member that lags behind the followed node, and so has an older auth version. Don't record that version if the users and roles are already known to be outdated, because it would hide that fact.
+    // These events may come from a member that lags behind the followed node, and so has an older auth
+    // version. Don't record that version if the users and roles are already known to be outdated, because it
+    // would hide that fact.
     if (!this.#permissions.areOutdated) this.#permissions.recordNodeVersion(read);
     if (!this.#permissions.areOutdated) this.#hub?.history(read);
   }

@@ -3,7 +3,10 @@ import { revisionOfEvent, type RevisionTraces } from "@quorate/protocol";
 import { guardTelemetry } from "@quorate/telemetry";
 import type { WatchItem } from "@quorate/watch";
 
-/** The maximum number of trace contexts of writes that are kept. That many take about 1.5 MB. A watcher that is further behind gets its events without trace contexts. */
+/**
+ * The maximum number of trace contexts of writes that are kept. That many take about 1.5 MB. A watcher that
+ * is further behind gets its events without trace contexts.
+ */
 export const TRACES_MAX = 10_000;
 
 /**
@@ -26,7 +29,10 @@ export class RecentTraces {
     }
   }
 
-  /** Returns the trace contexts for the events in `items`, and no others. A subscriber may not be allowed to know about other writes. */
+  /**
+   * Returns the trace contexts for the events in `items`, and no others. A subscriber may not be allowed to
+   * know about other writes.
+   */
   forItems(items: readonly WatchItem[]): RevisionTraces | undefined {
     return this.#newestRevision === 0 ? undefined : guardTelemetry("tracing", () => this.#findTraces(items));
   }

@@ -40,7 +40,10 @@ import { startingAfter, WaitingRequests } from "./waiting-requests";
 export interface OpenMessage {
   readonly kind: "open";
   readonly open: WatchOpen;
-  /** The application that sent the request, or `undefined` if the sender is a gateway. A gateway checks its clients' permissions itself, and tracks which revisions they have seen. */
+  /**
+   * The application that sent the request, or `undefined` if the sender is a gateway. A gateway checks its
+   * clients' permissions itself, and tracks which revisions they have seen.
+   */
   readonly application: Application | undefined;
   /** True if the subscriber can't reassemble a message that was split into several NATS messages. */
   readonly needsSingleMessage: boolean;
@@ -48,7 +51,10 @@ export interface OpenMessage {
   readonly trace: TraceContext | undefined;
 }
 
-/** A subscriber's message about an open stream. It acknowledges deliveries, carries watch commands, or closes the stream. */
+/**
+ * A subscriber's message about an open stream. It acknowledges deliveries, carries watch commands, or closes
+ * the stream.
+ */
 export interface ControlMessage {
   readonly kind: "control";
   readonly control: WatchControl;
@@ -61,7 +67,10 @@ export interface ControlMessage {
   readonly trace: TraceContext | undefined;
 }
 
-/** Wakes the fan-out's actor after a quota check has finished and new watchers were opened. The actor then sends their first events. */
+/**
+ * Wakes the fan-out's actor after a quota check has finished and new watchers were opened. The actor then
+ * sends their first events.
+ */
 export interface WatchersCountedMessage {
   readonly kind: "watchers-counted";
 }
@@ -98,7 +107,10 @@ export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
   readonly publishUnsplit: (subject: string, payload: Uint8Array) => boolean;
   readonly tell: (message: JsonWatchesMessage | WatchersCountedMessage) => void;
   readonly refuse: (reply: string, refusal: Refusal) => void;
-  /** Returns the `WatchHub`, which matches events to the watchers of all streams. It is `undefined` while the fan-out receives events from no raft-node. */
+  /**
+   * Returns the `WatchHub`, which matches events to the watchers of all streams. It is `undefined` while the
+   * fan-out receives events from no raft-node.
+   */
   readonly hub: () => WatchHub | undefined;
   /** Returns the cluster id, member id, term and auth version that are sent with each delivery. */
   readonly origin: () => WatchOrigin;
@@ -134,7 +146,10 @@ interface CommandRequest {
   readonly commands: readonly WatchCommand[];
 }
 
-/** A subscriber's request for the revision that its watch stream has reached (its position). `stream` is `undefined` if the sender has no stream with this id. */
+/**
+ * A subscriber's request for the revision that its watch stream has reached (its position). `stream` is
+ * `undefined` if the sender has no stream with this id.
+ */
 interface PositionRequest {
   readonly id: StreamId;
   readonly stream: SubscriberStream | undefined;
@@ -157,7 +172,11 @@ const STREAM_ID_IN_USE: Refusal = {
   text: "the id of the stream is taken: use another one",
 };
 
-/** While the fan-out is cut off from the leader, it ends the streams of applications. A newly opened stream is kept for at least this long, so that a heartbeat can tell the subscriber which revision the stream has reached. */
+/**
+ * While the fan-out is cut off from the leader, it ends the streams of applications. A newly opened stream is
+ * kept for at least this long, so that a heartbeat can tell the subscriber which revision the stream has
+ * reached.
+ */
 const CUT_OFF_STREAM_LIFETIME_MS = 3000;
 
 /** The approximate memory of a request that waits for the leader, not counting its watchers. */
@@ -183,7 +202,10 @@ export class SubscriberStreams {
    * the turn, after the deliveries of their streams.
    */
   #positionRequests: PositionRequest[] = [];
-  /** Set only while the fan-out is cut off from the leader. It maps each recently opened stream to the time at which it was opened. */
+  /**
+   * Set only while the fan-out is cut off from the leader. It maps each recently opened stream to the time at
+   * which it was opened.
+   */
   #openedWhileCutOff: Map<StreamId, number> | undefined;
   /** Whether the followed raft-node reported a leader in its latest response. */
   #knowsLeader = true;
@@ -257,7 +279,8 @@ export class SubscriberStreams {
     if (hub === undefined) return;
     for (const [id, { application }] of this.#streams) {
       const positionDelivery = application === undefined ? hub.position(id) : undefined;
-      if (positionDelivery !== undefined) this.dependencies.guard(id, () => this.deliver(hub, positionDelivery));
+      if (positionDelivery !== undefined)
+        this.dependencies.guard(id, () => this.deliver(hub, positionDelivery));
       if (
         application !== undefined &&
         permissions.checkOpenWatch(application, hub.rangesOf(id)) !== undefined
@@ -426,7 +449,9 @@ export class SubscriberStreams {
     const refusal = this.#checkNewStream(id);
     if (refusal !== undefined) return refuse(reply, refusal);
     const { min, max } = STREAM_WINDOW_BYTES;
-    // Choose the flow (the share of the fair queue) that the stream belongs to. A gateway may name the flow of its client. An application's flow is derived from its identity. A stream without a flow gets one of its own.
+    // Choose the flow (the share of the fair queue) that the stream belongs to. A gateway may name the flow
+    // of its client. An application's flow is derived from its identity. A stream without a flow gets one of
+    // its own.
     const flow = application === undefined ? open.share : permissions.flowOf(application, reply);
     hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts, flow ?? ["", deliver]);
     this.#streams.set(id, { deliver, reply, needsSingleMessage, application, lastSeenAt: clock.now() });
@@ -513,7 +538,9 @@ export class SubscriberStreams {
       // counted against the quota only once.
       if (this.#streams.get(id) !== stream || stream.isCheckingQuota === true) return;
       const executedCommandCount = this.dependencies.hub()?.commandCountOf(id) ?? 0;
-      const newRanges = createdRanges(commands.slice(Math.max(0, executedCommandCount + 1 - firstCommandNumber)));
+      const newRanges = createdRanges(
+        commands.slice(Math.max(0, executedCommandCount + 1 - firstCommandNumber)),
+      );
       if (newRanges.length === 0) return this.#executeCommands(request, revision);
       stream.isCheckingQuota = true;
       this.#checkNewWatchers(

@@ -63,7 +63,10 @@ export class WaitingRequests {
   }
 }
 
-/** Makes a command that creates a watcher for only new events start after `revision`. Other commands are returned unchanged. */
+/**
+ * Makes a command that creates a watcher for only new events start after `revision`. Other commands are
+ * returned unchanged.
+ */
 export function startingAfter(command: WatchCommand, revision: Revision): WatchCommand {
   if (command.kind !== "create" || command.next !== 0) return command;
   return { ...command, seen: Math.max(command.seen, revision) as Revision };

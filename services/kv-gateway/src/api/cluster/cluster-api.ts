@@ -55,7 +55,8 @@ export class ClusterApi {
     // After all candidates have been tried once, the next attempt is delayed, so that immediate refusals
     // don't cause a busy loop.
     const nextQueryState = { ...queryState, attempt: queryState.attempt + 1 };
-    const pauseMs = nextQueryState.attempt % queryState.candidates.length === 0 ? Math.min(200, remainingMs) : 0;
+    const pauseMs =
+      nextQueryState.attempt % queryState.candidates.length === 0 ? Math.min(200, remainingMs) : 0;
     const tryNext = (): void =>
       void this.clock.setTimer(pauseMs, () => this.#queryNextCandidate(nextQueryState, done));
     const queryStatus = (): void =>
@@ -67,7 +68,10 @@ export class ClusterApi {
       });
     // For a linearizable list, a read barrier first makes the member apply all acknowledged changes.
     if (!queryState.linearizable) queryStatus();
-    else this.queries.readBarrier(member, timeoutMs, (isConfirmedByQuorum) => (isConfirmedByQuorum ? queryStatus() : tryNext()));
+    else
+      this.queries.readBarrier(member, timeoutMs, (isConfirmedByQuorum) =>
+        isConfirmedByQuorum ? queryStatus() : tryNext(),
+      );
   }
 
   #encodeMemberList(status: NodeStatus): Uint8Array {

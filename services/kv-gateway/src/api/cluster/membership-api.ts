@@ -99,7 +99,10 @@ export class MembershipApi {
       );
     });
 
-  /** Transfers the leadership. As in etcd, the call must go to the leader. So a gateway that has a home member (the member that it stands for) refuses the call unless that member is the leader. */
+  /**
+   * Transfers the leadership. As in etcd, the call must go to the leader. So a gateway that has a home member
+   * (the member that it stands for) refuses the call unless that member is the leader.
+   */
   readonly moveLeader: ApiMethod = (bytes, context, done) => {
     const { homeMember } = this.directory;
     const requestLimits = this.#requestLimits(context);

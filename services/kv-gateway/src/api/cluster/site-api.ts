@@ -72,7 +72,11 @@ export class SiteApi {
 
 const TIMED_OUT: CallOutcome = { kind: "failed", failure: unknownOutcome("timeout") };
 
-/** Returns true if the first member has a higher applied index than the second. A member that is repairing its log always ranks last, because it normally refuses a failover request. The exception is a member that took part in an earlier failover, if the member that supplied the data for that failover is lost. */
+/**
+ * Returns true if the first member has a higher applied index than the second. A member that is repairing its
+ * log always ranks last, because it normally refuses a failover request. The exception is a member that took
+ * part in an earlier failover, if the member that supplied the data for that failover is lost.
+ */
 function isMoreUpToDate(status: NodeStatus, other: NodeStatus): boolean {
   return (Number(other.repairing) - Number(status.repairing) || status.appliedIndex - other.appliedIndex) > 0;
 }

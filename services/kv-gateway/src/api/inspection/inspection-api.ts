@@ -63,7 +63,9 @@ const { EventsRequest, OverviewRequest, RevisionTimesRequest, UsageRequest, Repo
  */
 const MEMBER_STATUS_TIMEOUT_MS = 1000;
 const QUEUE_COUNT_TIMEOUT_MS = 5000;
-/** The last job counts of the work queues are kept through this many failed counts in a row, and then dropped. */
+/**
+ * The last job counts of the work queues are kept through this many failed counts in a row, and then dropped.
+ */
 const QUEUE_COUNT_FAILURES_MAX = 12;
 /**
  * The lowest possible key, a single zero byte. As a `range_end` it means that the range has no upper bound.
@@ -105,7 +107,8 @@ export class InspectionApi {
     const isRoot = access !== undefined && access.checkRoot(caller) === undefined;
     this.#pendingOverview ??= this.#collectOverview().finally(() => (this.#pendingOverview = undefined));
     this.#pendingOverview.then(
-      ({ details, ...publicOverview }) => done(toJsonOutcome(isRoot && details ? { ...publicOverview, details } : publicOverview)),
+      ({ details, ...publicOverview }) =>
+        done(toJsonOutcome(isRoot && details ? { ...publicOverview, details } : publicOverview)),
       (error: unknown) => done(toJsonOutcome(unreadableResponseFailure(error))),
     );
     return undefined;
@@ -182,7 +185,10 @@ export class InspectionApi {
     });
   }
 
-  /** Queries a member for the job counts of the work queues. If the query fails only a few times in a row, the last counts are kept. A gap in the metrics would reset the timers of alerts. */
+  /**
+   * Queries a member for the job counts of the work queues. If the query fails only a few times in a row, the
+   * last counts are kept. A gap in the metrics would reset the timers of alerts.
+   */
   async countQueues(): Promise<void> {
     const { maintenance, wallClock } = this.dependencies;
     const outcome = await new Promise<CallOutcome>((resolve) =>
@@ -197,7 +203,8 @@ export class InspectionApi {
     if (outcome.kind !== "ok" && this.#consecutiveQueueCountFailures <= QUEUE_COUNT_FAILURES_MAX) return;
     const queues = outcome.kind === "ok" ? (JSON.parse(decodeUtf8(outcome.bytes)) as CountedQueue[]) : [];
     const revisions = queues.flatMap(({ readyRevision }) => readyRevision ?? []);
-    const revisionTimes = revisions.length === 0 ? [] : mergeRevisionTimes(await this.#queryTimelines({ revisions }));
+    const revisionTimes =
+      revisions.length === 0 ? [] : mergeRevisionTimes(await this.#queryTimelines({ revisions }));
     this.queues = queues.map((queue) => withOldestJobAge(queue, revisionTimes, wallClock()));
   }
 
@@ -231,7 +238,8 @@ export class InspectionApi {
       this.#members.map(({ id }) => id).filter((id) => !knownMemberIds.has(id)),
     );
     const overview = buildOverview(this.#members, [...statuses, ...newMemberStatuses], wallClock());
-    // If no member responds, the test of the watches necessarily fails too. That is not the fault of a watch fan-out, so no watch fault is reported.
+    // If no member responds, the test of the watches necessarily fails too. That is not the fault of a watch
+    // fan-out, so no watch fault is reported.
     const watchFault = statuses.length === 0 ? undefined : await watchProbeResult;
     const members = this.#lastSeenServices.addUnresponsiveSince(overview.members, overview.time);
     const reports = [...statuses, ...newMemberStatuses].flatMap((status) => status.notes);
@@ -267,7 +275,9 @@ export class InspectionApi {
 
   async #queryStatuses(members: readonly MemberId[]): Promise<StatusWithReports[]> {
     const queryMember = (member: MemberId): Promise<StatusWithReports | undefined> =>
-      new Promise((resolve) => this.dependencies.queries.statusReports(member, MEMBER_STATUS_TIMEOUT_MS, resolve));
+      new Promise((resolve) =>
+        this.dependencies.queries.statusReports(member, MEMBER_STATUS_TIMEOUT_MS, resolve),
+      );
     return (await Promise.all(members.map(queryMember))).filter((status) => status !== undefined);
   }
 }

@@ -35,7 +35,10 @@ const FORGET_SERVICE_AFTER_MS = 10 * 60_000;
 const MISSING_SERVICES_MAX = 256;
 /** The maximum number of exited gateways whose activity statistics are kept. */
 const EXITED_GATEWAY_REPORTS_MAX = 16;
-/** If two overviews are further apart than this, the remembered times since which members are unresponsive are discarded. A member may have been up and down again between the two overviews. */
+/**
+ * If two overviews are further apart than this, the remembered times since which members are unresponsive are
+ * discarded. A member may have been up and down again between the two overviews.
+ */
 const OVERVIEW_GAP_MS_MAX = 60_000;
 
 /** A service, and when it was last seen. */
@@ -60,7 +63,10 @@ export class LastSeenServices {
   #activityByGateway = new Map<string, { readonly activity: Activity; readonly at: number }>();
   #lastOverviewAt = -Infinity;
 
-  /** Sets `silentSince`, the time since which a member has been unresponsive. If the leader has reported no such time, the time of the first overview that found the member unresponsive is used. */
+  /**
+   * Sets `silentSince`, the time since which a member has been unresponsive. If the leader has reported no
+   * such time, the time of the first overview that found the member unresponsive is used.
+   */
   addUnresponsiveSince(members: readonly MemberOverview[], now: number): MemberOverview[] {
     const previousUnresponsiveSince =
       now - this.#lastOverviewAt <= OVERVIEW_GAP_MS_MAX ? this.#unresponsiveSinceByMember : undefined;
@@ -91,7 +97,9 @@ export class LastSeenServices {
       ),
     );
     const exitedGateways = [...this.#activityByGateway]
-      .filter(([id, { at }]) => !currentActivityByGateway.has(id) && now - at <= 1000 * ACTIVITY_HISTORY_SECONDS)
+      .filter(
+        ([id, { at }]) => !currentActivityByGateway.has(id) && now - at <= 1000 * ACTIVITY_HISTORY_SECONDS,
+      )
       .slice(0, EXITED_GATEWAY_REPORTS_MAX);
     this.#activityByGateway = new Map([...currentActivityByGateway, ...exitedGateways]);
     const exitedGatewayReports = exitedGateways.map(([, { activity, at }]) => ({
@@ -164,7 +172,9 @@ export class LastSeenServices {
       silentSince: now - presence.ageMs,
     }));
     return [...trackedOverviews, ...runningOverviews, ...deadOverviews].sort(
-      (a, b) => kindsInDisplayOrder.indexOf(a.kind) - kindsInDisplayOrder.indexOf(b.kind) || a.name.localeCompare(b.name),
+      (a, b) =>
+        kindsInDisplayOrder.indexOf(a.kind) - kindsInDisplayOrder.indexOf(b.kind) ||
+        a.name.localeCompare(b.name),
     );
   }
 }
@@ -228,7 +238,11 @@ function listReportedServices(
   const reportsOfServicesWithoutHeartbeat = [...gateways, ...fanouts, ...newestAgentReports].filter(
     ({ process }) => !runningServiceHeartbeats.some((each) => isSameProcess(each.process, process)),
   );
-  const brokerConnections = [...machineReports, ...runningServiceHeartbeats, ...reportsOfServicesWithoutHeartbeat]
+  const brokerConnections = [
+    ...machineReports,
+    ...runningServiceHeartbeats,
+    ...reportsOfServicesWithoutHeartbeat,
+  ]
     .flatMap(({ process, ageSeconds }) => (process.broker ? [{ ...process.broker, ageSeconds }] : []))
     .sort((a, b) => a.ageSeconds - b.ageSeconds);
   return [

@@ -17,7 +17,13 @@ export function summarizeLineage(lineage: LeaderNotice["lineage"]): LineageFacts
   };
   const sourceCluster = restoreSource ?? recoverySource;
   if (sourceCluster === undefined)
-    return { mark: clusterNonce, hasUnknownSource: restoredIndex !== undefined || directPredecessor !== undefined };
+    return {
+      mark: clusterNonce,
+      hasUnknownSource: restoredIndex !== undefined || directPredecessor !== undefined,
+    };
   const { clusterId, rollbacks, revision } = sourceCluster;
-  return { mark: clusterNonce, source: { clusterId: hexId(clusterId), mark: sourceCluster.mark, rollbacks, revision } };
+  return {
+    mark: clusterNonce,
+    source: { clusterId: hexId(clusterId), mark: sourceCluster.mark, rollbacks, revision },
+  };
 }

@@ -65,7 +65,9 @@ export function buildOverview(
   const memberCredentials = statuses.flatMap(({ memberId, notes }) => {
     const memberName = memberOverviews.find(({ id }) => id === hexId(memberId))?.name;
     const { credentials = [] } = parseNewestReports("machine", notes)[0] ?? {};
-    return memberName === undefined ? [] : credentials.map((credential) => ({ ...credential, owner: memberName }));
+    return memberName === undefined
+      ? []
+      : credentials.map((credential) => ({ ...credential, owner: memberName }));
   });
   return {
     time: now,

@@ -40,7 +40,9 @@ export function withOldestJobAge(
   now: number,
 ): QueueFacts {
   const oldestReadyJobTime =
-    oldestReadyJobRevision === undefined ? Infinity : revisionTimes.find(({ revision }) => revision === oldestReadyJobRevision)?.latest;
+    oldestReadyJobRevision === undefined
+      ? Infinity
+      : revisionTimes.find(({ revision }) => revision === oldestReadyJobRevision)?.latest;
   if (oldestReadyJobTime === undefined && dueTime > now) return jobCounts;
   return {
     ...jobCounts,

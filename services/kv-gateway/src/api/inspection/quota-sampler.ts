@@ -15,7 +15,10 @@ const { QuotaListRequest, QuotaListResponse } = quorate.api.v1;
  * members stays constant, however many quotas exist.
  */
 const PAGE_PAUSE_MS = 1000;
-/** While no quota exists, samples are taken less often: only after this many pauses of `PAGE_PAUSE_MS`. A change of the quotas ends the wait early. */
+/**
+ * While no quota exists, samples are taken less often: only after this many pauses of `PAGE_PAUSE_MS`. A
+ * change of the quotas ends the wait early.
+ */
 const PAUSES_BETWEEN_IDLE_SAMPLES = 30;
 const SAMPLER_CONTEXT = {
   timeoutMs: Infinity,

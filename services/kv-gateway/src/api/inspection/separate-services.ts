@@ -22,14 +22,22 @@ export type ServicePresence = StatusReports["presence"] & {
 };
 
 const UNRESPONSIVE_AFTER_MS = 3.5 * PRESENCE_INTERVAL_MS;
-/** How long a dead process is still reported after a process with another name has started. The dead process isn't dropped at once, because the new process may be an additional instance instead of a replacement (as in a Kubernetes Deployment). */
+/**
+ * How long a dead process is still reported after a process with another name has started. The dead process
+ * isn't dropped at once, because the new process may be an additional instance instead of a replacement (as
+ * in a Kubernetes Deployment).
+ */
 const REPORT_REPLACED_FOR_MS = 10 * 60_000;
 /**
  * The default service names. Unrelated processes share them, so an equal name doesn't show that one process
  * is a restart of another.
  */
 const DEFAULT_NAMES = ["kv-gateway", "watch-fanout", "backup-agent"];
-const SERVICE_KIND_BY_REPORT_KIND = { gateway: "gateway", fanout: "fan-out", backups: "backup agent" } as const;
+const SERVICE_KIND_BY_REPORT_KIND = {
+  gateway: "gateway",
+  fanout: "fan-out",
+  backups: "backup agent",
+} as const;
 
 /**
  * The gateways, fan-outs and backup agents that run outside a member's process, as known from their presence
@@ -129,7 +137,9 @@ function findUnreplacedDeadServices(services: readonly ServicePresence[]): Servi
       const replacement = [...unmatchedStarts].find(
         (each) => each.kind === exited.kind && msSinceStart(each) < exited.ageMs && canReplace(exited, each),
       );
-      return replacement !== undefined && unmatchedStarts.delete(replacement) && unmatchedExits.delete(exited);
+      return (
+        replacement !== undefined && unmatchedStarts.delete(replacement) && unmatchedExits.delete(exited)
+      );
     });
   matchReplacements(
     (exited, replacement) =>
@@ -137,9 +147,12 @@ function findUnreplacedDeadServices(services: readonly ServicePresence[]): Servi
       exited.process.host === replacement.process.host &&
       exited.clientUrls?.join() === replacement.clientUrls?.join(),
   );
-  matchReplacements((exited, replacement) => exited.name === replacement.name && !DEFAULT_NAMES.includes(exited.name));
-  const possiblyReplaced = matchReplacements(() => true);
-  return [...unmatchedExits, ...possiblyReplaced.filter(({ ageMs }) => ageMs < REPORT_REPLACED_FOR_MS)].filter(
-    ({ hasStopped }) => !hasStopped,
+  matchReplacements(
+    (exited, replacement) => exited.name === replacement.name && !DEFAULT_NAMES.includes(exited.name),
   );
+  const possiblyReplaced = matchReplacements(() => true);
+  return [
+    ...unmatchedExits,
+    ...possiblyReplaced.filter(({ ageMs }) => ageMs < REPORT_REPLACED_FOR_MS),
+  ].filter(({ hasStopped }) => !hasStopped);
 }

@@ -15,7 +15,11 @@ import { isSameProcess, type SeparateServices } from "./separate-services";
 const REPORT_OVERDUE_MS = 1.5 * PRESENCE_INTERVAL_MS;
 
 /** Counts the services that the members' status reports prove to be alive. */
-export function countServices({ running, all: allSeparateServices, currentReports }: SeparateServices): ServiceCounts {
+export function countServices({
+  running,
+  all: allSeparateServices,
+  currentReports,
+}: SeparateServices): ServiceCounts {
   const liveServices = running.filter(({ ageMs }) => ageMs <= REPORT_OVERDUE_MS);
   // A member creates its "machine" status report only while it responds to a status query. So every member
   // with such a report is alive.

@@ -25,7 +25,9 @@ export function mergeRevisionTimes(statuses: readonly StatusWithTimeline[]): Rev
   const intervalWidthOf = ({ earliest, latest }: RevisionTime): number => latest - earliest;
   return parseTimelines(statuses)
     .flatMap(({ times = [] }) => times)
-    .sort((a, b) => a.revision - b.revision || intervalWidthOf(a) - intervalWidthOf(b) || a.earliest - b.earliest)
+    .sort(
+      (a, b) => a.revision - b.revision || intervalWidthOf(a) - intervalWidthOf(b) || a.earliest - b.earliest,
+    )
     .filter(({ revision }, index, all) => all[index - 1]?.revision !== revision);
 }
 

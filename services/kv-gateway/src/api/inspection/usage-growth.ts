@@ -58,7 +58,9 @@ export class UsageGrowth {
   }
 
   #unexpiredSamples(prefix: string, now: number): UsageSample[] {
-    return (this.#samples.get(prefix) ?? []).filter(({ sampledAt }) => now - sampledAt <= SAMPLE_RETENTION_MS);
+    return (this.#samples.get(prefix) ?? []).filter(
+      ({ sampledAt }) => now - sampledAt <= SAMPLE_RETENTION_MS,
+    );
   }
 }
 

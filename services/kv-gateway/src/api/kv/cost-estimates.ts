@@ -7,7 +7,10 @@ import { isSingleKey, type RequestOp } from "@quorate/mvcc";
  */
 export function countIgnoreValuePuts(request: KeyRequest): number {
   if (!("compare" in request)) return "ignoreValue" in request && request.ignoreValue ? 1 : 0;
-  return Math.max(sumOverOperations(request.success, countIgnoreValuePuts), sumOverOperations(request.failure, countIgnoreValuePuts));
+  return Math.max(
+    sumOverOperations(request.success, countIgnoreValuePuts),
+    sumOverOperations(request.failure, countIgnoreValuePuts),
+  );
 }
 
 /** Counts the compares over ranges, each of which may read any number of keys. */

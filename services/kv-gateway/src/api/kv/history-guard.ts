@@ -46,14 +46,21 @@ const WRITE_BYTES_MAX_AT_RESERVE = 2 * 1024 * 1024;
  * free space.
  */
 const WRITE_LIMIT_FLOOR = { bytes: 1024, fractionMax: 1 / 256 };
-/** When less than this fraction of the reserved space is left, the guard becomes stricter. It then also refuses clients that spread heavy writes over many prefixes or connections. */
+/**
+ * When less than this fraction of the reserved space is left, the guard becomes stricter. It then also
+ * refuses clients that spread heavy writes over many prefixes or connections.
+ */
 const SECOND_STAGE_RESERVE_FRACTION = 0.8;
 /**
  * The minimum period for which a client's writes are remembered. With a shorter period, the guard would
  * forget a client between two bursts of writes.
  */
 const RECENT_WRITES_PERIOD_MS_MIN = 10_000;
-/** The maximum time for which a completed write is subtracted from the free space that the leader last reported. Normally the leader's next report ends this. But the leader sends a new report only after a large change, so that report may never come. */
+/**
+ * The maximum time for which a completed write is subtracted from the free space that the leader last
+ * reported. Normally the leader's next report ends this. But the leader sends a new report only after a large
+ * change, so that report may never come.
+ */
 const UNREPORTED_WRITE_MS_MAX = 1000;
 /**
  * A write that is smaller than this fraction of the free space is too small to matter. It is removed from the
@@ -114,7 +121,8 @@ export class HistoryGuard {
   checkWrite(call: RoutedCall, context: CallContext): RequestFailure | undefined {
     const { storeSpace: space } = this.routing.tracker;
     if (space === undefined) return undefined;
-    // The store is already full. But the worker of a work queue may flag a write as allowed to exceed the storage quota by a small margin. Such a write is let through here, and the leader enforces the margin.
+    // The store is already full. But the worker of a work queue may flag a write as allowed to exceed the
+    // storage quota by a small margin. Such a write is let through here, and the leader enforces the margin.
     if (space.freeBytes === 0 && hasQuotaMarginFlag(call.bytes)) return undefined;
     this.#forgetReportedWrites(space, call.startedAt);
     const writeBytes = estimateStoredBytes(call.bytes.length);
@@ -123,7 +131,8 @@ export class HistoryGuard {
     // The leader itself refuses writes that would use the second half of the reserve. So the pending writes
     // can't reduce the free space below half of the reserve.
     const freeBytesAfterWrite =
-      Math.max(space.freeBytes - this.#pendingBytes, Math.min(space.freeBytes, reserveBytes / 2)) - writeBytes;
+      Math.max(space.freeBytes - this.#pendingBytes, Math.min(space.freeBytes, reserveBytes / 2)) -
+      writeBytes;
     // Writes are tracked per client only once the history is larger than the remaining free space.
     if (historyBytes > freeBytesAfterWrite) {
       const [client, host] = writerNames(flowOfCall(context));
@@ -131,7 +140,10 @@ export class HistoryGuard {
       const periodMs = Math.max(RECENT_WRITES_PERIOD_MS_MIN, space.keptMs);
       this.#recentWritesByClient.rotateIfDue(call.startedAt, periodMs);
       this.#recentWritesByHost.rotateIfDue(call.startedAt, periodMs);
-      /** The fraction of the reserved space that would be left after this write. 1 or more means that the reserve is untouched. */
+      /**
+       * The fraction of the reserved space that would be left after this write. 1 or more means that the
+       * reserve is untouched.
+       */
       const reserveFraction = freeBytesAfterWrite / reserveBytes;
       if (reserveFraction < 1 && wouldCompactionHelp(historyBytes, space.quotaBytes)) {
         const isHeavyWriter =

@@ -35,10 +35,18 @@ import type { SliceOptions, SliceReader } from "./range-slices";
 import { touchesManyKeys } from "../../routing/call-costs";
 import { UnaryRange } from "./unary-range";
 
-/** The cost that is assumed for an operation whose request size says nothing about its work, such as a put with `ignore_value`. A cost measures a member's work in bytes, and limits the size of a request batch. A batch can hold at most 16 such operations. */
+/**
+ * The cost that is assumed for an operation whose request size says nothing about its work, such as a put
+ * with `ignore_value`. A cost measures a member's work in bytes, and limits the size of a request batch. A
+ * batch can hold at most 16 such operations.
+ */
 const UNKNOWN_WORK_COST = BATCH_COST.max / 16;
 
-/** The cost (a member's work, in bytes) that is assumed for a put with `ignore_value` whose stored value is probably small. That is the case if the previous such put was cheap, as when a queue's worker takes small jobs. A batch can hold 128 of these puts, so it rewrites no more values than one transaction can. */
+/**
+ * The cost (a member's work, in bytes) that is assumed for a put with `ignore_value` whose stored value is
+ * probably small. That is the case if the previous such put was cheap, as when a queue's worker takes small
+ * jobs. A batch can hold 128 of these puts, so it rewrites no more values than one transaction can.
+ */
 const SMALL_VALUE_COST = BATCH_COST.max / 128;
 
 /** One reader actor for linearizable reads and one for serializable reads. */
@@ -53,7 +61,10 @@ export interface KvReaders extends ReaderPair {
    * batch wait for the batch's whole response.
    */
   readonly long: ReaderPair;
-  /** The readers for reads that are so long that a member must run them in several steps. The member defers such a read at the first attempt, and the gateway sends it again through these readers. */
+  /**
+   * The readers for reads that are so long that a member must run them in several steps. The member defers
+   * such a read at the first attempt, and the gateway sends it again through these readers.
+   */
   readonly stepped: ReaderPair;
   /**
    * The readers for reads that accept stale data. These are kept apart, so that they are not batched with
@@ -245,7 +256,8 @@ export class KvApi implements SliceReader {
       const isNearLimit =
         history.isNearlyFull || rates?.appliesTo(toPutOrTxnOp(request), context.caller) === true;
       const isLikelySmallValue = ignoreValuePutCount === 1 && !isNearLimit;
-      // Near a space or rate limit, a batch of several such writes could exceed the limit. So each write counts as a full batch, unless the previous write of its kind was cheap.
+      // Near a space or rate limit, a batch of several such writes could exceed the limit. So each write
+      // counts as a full batch, unless the previous write of its kind was cheap.
       call.assumedCostUnlessCheap = isNearLimit ? BATCH_COST.max : call.assumedCost + UNKNOWN_WORK_COST;
       call.assumedCost += isLikelySmallValue ? SMALL_VALUE_COST : ignoreValuePutCount * UNKNOWN_WORK_COST;
     }
@@ -255,7 +267,9 @@ export class KvApi implements SliceReader {
     return call;
   }
 
-  /** Checks a write against the store's free space and the rate quotas. Returns the failure if it is refused. */
+  /**
+   * Checks a write against the store's free space and the rate quotas. Returns the failure if it is refused.
+   */
   #checkLimits(call: WriteCall, context: CallContext, addsData: boolean): RequestFailure | undefined {
     const { history, rates } = this.dependencies;
     return (

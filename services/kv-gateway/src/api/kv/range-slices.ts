@@ -11,7 +11,10 @@ import type { CallOutcome, ReadCall } from "../../call/routed-call";
 import type { Abandonable, CallContext } from "../../call/api-method";
 import { definiteFailure, type RequestFailure } from "../../call/request-failure";
 
-/** A slice's key-values are passed on without a copy if they fill at least this fraction of the buffer in which they arrived. Otherwise they are copied, so that the buffer can be released. */
+/**
+ * A slice's key-values are passed on without a copy if they fill at least this fraction of the buffer in
+ * which they arrived. Otherwise they are copied, so that the buffer can be released.
+ */
 const ZERO_COPY_FRACTION_MIN = 7 / 8;
 
 export interface SliceOptions {
@@ -20,7 +23,10 @@ export interface SliceOptions {
   readonly serializable: boolean;
   /** Whether the response may be large, so that other calls shouldn't share a batch with it. */
   readonly mayBeLarge: boolean;
-  /** Whether the member should read the range in several steps. Set when the read is retried, after the member has deferred it as too long for one step. */
+  /**
+   * Whether the member should read the range in several steps. Set when the read is retried, after the member
+   * has deferred it as too long for one step.
+   */
   readonly needsSteps?: boolean;
   /**
    * Whether the member should send the whole range as a multi-part response, instead of only its first slice.
@@ -138,7 +144,8 @@ export class RangeSlices implements Abandonable {
     if (outcome.kind === "failed") {
       // A "future-revision" error means that this member lags behind the member that served the first slice.
       // Retry with a linearizable read, which waits until the member has caught up.
-      const isMemberLagging = outcome.failure.code === "future-revision" && this.#firstSliceHeader !== undefined;
+      const isMemberLagging =
+        outcome.failure.code === "future-revision" && this.#firstSliceHeader !== undefined;
       return isMemberLagging && serializable ? this.#requestSlice(false) : this.#fail(outcome.failure);
     }
     let page: RangePage;
@@ -148,7 +155,9 @@ export class RangeSlices implements Abandonable {
       if (!(error instanceof DecodeError)) throw error;
       return this.#fail(definiteFailure("internal", error.message));
     }
-    // Release the response's buffer, so that a member in this process can reuse it for a later slice. Buffers that are left to the garbage collector would add up to the size of the whole range. If the key-values fill most of the buffer, they are not copied: the listener gets the buffer and releases it.
+    // Release the response's buffer, so that a member in this process can reuse it for a later slice. Buffers
+    // that are left to the garbage collector would add up to the size of the whole range. If the key-values
+    // fill most of the buffer, they are not copied: the listener gets the buffer and releases it.
     const { kvs } = page;
     const isZeroCopy =
       outcome.memoryHandle !== undefined &&

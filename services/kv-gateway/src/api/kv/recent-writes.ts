@@ -10,7 +10,9 @@ export interface WriteTotals {
   readonly prefixes: number;
 }
 
-/** The writes of one period, by client: its total bytes, and its bytes and write count for each key prefix. */
+/**
+ * The writes of one period, by client: its total bytes, and its bytes and write count for each key prefix.
+ */
 type WritesInPeriod = Map<
   string,
   { bytes: number; readonly byPrefix: Map<string, { bytes: number; writes: number }> }
@@ -32,7 +34,10 @@ export class RecentWrites {
   #clientPrefixPairCount = 0;
   #periodStart = -Infinity;
 
-  /** Begins the next counting period if the current one has lasted `periodMs`, or tracks too many (client, prefix) pairs. */
+  /**
+   * Begins the next counting period if the current one has lasted `periodMs`, or tracks too many (client,
+   * prefix) pairs.
+   */
   rotateIfDue(now: number, periodMs: number): void {
     if (now - this.#periodStart < periodMs && this.#clientPrefixPairCount < CLIENT_PREFIX_PAIRS_MAX) return;
     if (now - this.#periodStart >= 2 * periodMs) this.#currentPeriod.clear();

@@ -6,7 +6,10 @@ export interface ResponseCollector {
   add(kvs: Uint8Array): void;
   /** Releases all key-values that were added so far. The collector can be used again afterwards. */
   drop(): void;
-  /** Completes the response. `head` and `tail` are the encoded fields before and after the key-values. The receiver of the result must release its memory. */
+  /**
+   * Completes the response. `head` and `tail` are the encoded fields before and after the key-values. The
+   * receiver of the result must release its memory.
+   */
   finish(head: Uint8Array, tail: Uint8Array): { readonly bytes: Uint8Array; readonly chunks?: JoinedBytes };
 }
 

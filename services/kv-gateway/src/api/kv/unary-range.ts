@@ -50,9 +50,15 @@ const ATTEMPTS_MAX = 3;
  * caller has disconnected.
  */
 const NATS_TIMEOUT_MS = 60_000;
-/** A stall is a time in which the memory budget grants nothing. After a stall of this length, a response that waits for memory is streamed in parts instead, if its caller accepts parts. */
+/**
+ * A stall is a time in which the memory budget grants nothing. After a stall of this length, a response that
+ * waits for memory is streamed in parts instead, if its caller accepts parts.
+ */
 const STALL_TIMEOUT_MS = 1000;
-/** A client's batch request holds several calls, whose responses the gateway buffers in limited memory. A response up to this size is buffered even if that memory is full. */
+/**
+ * A client's batch request holds several calls, whose responses the gateway buffers in limited memory. A
+ * response up to this size is buffered even if that memory is full.
+ */
 const ALWAYS_BUFFERED_BYTES_MAX = 64 * 1024;
 const TOO_LARGE_CODES: ReadonlySet<FailureCode> = new Set(["answer-too-large", "range-too-large"]);
 
@@ -62,7 +68,8 @@ const TOO_LARGE_CODES: ReadonlySet<FailureCode> = new Set(["answer-too-large", "
  *
  * Some callers can also take a response in *parts*, which are passed on without being joined. That is slower,
  * because one member must read the whole range again. It is done in two cases: if the caller's connection
- * would hold more than half of the memory for large responses, or if the response waits for memory that slow readers hold.
+ * would hold more than half of the memory for large responses, or if the response waits for memory that slow
+ * readers hold.
  */
 export class UnaryRange implements Abandonable {
   readonly #call: UnaryRangeCall;
@@ -70,7 +77,10 @@ export class UnaryRange implements Abandonable {
   #currentCall: Abandonable;
   /** The request for a multi-part response. Set once this range has fallen back to parts. */
   #partsCall: Abandonable | undefined;
-  /** The memory that is reserved for reading the first slice again. Set only if the response had to wait for memory. */
+  /**
+   * The memory that is reserved for reading the first slice again. Set only if the response had to wait for
+   * memory.
+   */
   #reservation: MemoryReservation | undefined;
   /** The call's deadline. Set only for a large response, which may have to wait for memory. */
   #deadlineTimer: Timer | undefined;
@@ -194,7 +204,11 @@ export class UnaryRange implements Abandonable {
     });
   }
 
-  /** True if the gateway should not buffer this response, but fetch it from the member in parts later. That is the case if the response is large, its call belongs to a client's batch request, and the memory for the responses to such batches is full. */
+  /**
+   * True if the gateway should not buffer this response, but fetch it from the member in parts later. That is
+   * the case if the response is large, its call belongs to a client's batch request, and the memory for the
+   * responses to such batches is full.
+   */
   #mustAvoidBuffering({ bytes, next }: Extract<CallOutcome, { readonly kind: "ok" }>): boolean {
     if (next === undefined && bytes.length <= ALWAYS_BUFFERED_BYTES_MAX) return false;
     return this.#call.context.batch?.isFull === true && !this.#call.request.countOnly;
@@ -293,7 +307,10 @@ function responseSizeLimit(
   return Math.min(responseBytesMax, budget.bytesMax);
 }
 
-/** Reads the slices of a large range and joins them within the memory budget. The read starts again if it must give up its memory to another response (it is preempted), or if its revision is compacted. */
+/**
+ * Reads the slices of a large range and joins them within the memory budget. The read starts again if it must
+ * give up its memory to another response (it is preempted), or if its revision is compacted.
+ */
 class LargeRange implements Abandonable {
   #reservation: MemoryReservation;
   readonly #bytesMax: number;

@@ -81,7 +81,10 @@ export class LeaseApi {
       const renew = (): Abandonable =>
         this.dependencies.calls.send(this.dependencies.leaseReader, "keep-alive", bytes, context, done);
       const access = { id, access: "write" } as const;
-      // A renewal must not wait behind a large write, as a linearizable read would. So the permission is first checked against the leader's applied state. That state includes every acknowledged change of users, unless the leader was just elected. A refusal may therefore be wrong, and is checked again with a linearizable read.
+      // A renewal must not wait behind a large write, as a linearizable read would. So the permission is
+      // first checked against the leader's applied state. That state includes every acknowledged change of
+      // users, unless the leader was just elected. A refusal may therefore be wrong, and is checked again
+      // with a linearizable read.
       const recheckRefusal: ResponseCallback = (outcome) =>
         outcome.kind === "failed" && outcome.failure.code === "timeout"
           ? done(outcome)

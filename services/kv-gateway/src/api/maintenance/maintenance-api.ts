@@ -63,7 +63,11 @@ export class MaintenanceApi {
     return this.#respondWithStatus(encodeStatus, context, done);
   };
 
-  /** Serves etcd's `Downgrade` call. It refuses every target version, because no etcd can use this cluster's data. It returns the errors that etcd returns for an unknown version. Quorate's own downgrade doesn't use this call: see docs/tasks/upgrade.md. */
+  /**
+   * Serves etcd's `Downgrade` call. It refuses every target version, because no etcd can use this cluster's
+   * data. It returns the errors that etcd returns for an unknown version. Quorate's own downgrade doesn't use
+   * this call: see docs/tasks/upgrade.md.
+   */
   readonly downgrade: ApiMethod = (request, context, done) => {
     if (!checkDecodable(etcdserverpb.DowngradeRequest, request, done)) return undefined;
     if (failIfNoLeader(context, this.tracker, done)) return undefined;
@@ -150,7 +154,9 @@ export class MaintenanceApi {
       // Monitoring also needs the status of a member that can't catch up. Such a status is reported with the
       // newest revision that clients have seen, and its applied index still shows the lag.
       const reportedStatus =
-        status.revision >= clientVisibleRevision ? status : { ...status, revision: clientVisibleRevision as Revision };
+        status.revision >= clientVisibleRevision
+          ? status
+          : { ...status, revision: clientVisibleRevision as Revision };
       done({ kind: "ok", bytes: encode(reportedStatus) });
     };
     this.#leaderStatus.find(this.#candidateMembers(), deadline, (status) => {

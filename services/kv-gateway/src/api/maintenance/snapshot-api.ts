@@ -41,7 +41,8 @@ export class SnapshotApi {
         if (stream !== undefined) return;
         if (context.requireLeader && this.dependencies.tracker.isLeaderMissing)
           return sink.end(definiteFailure("no-leader"));
-        if (this.#streams.size >= CONCURRENT_SNAPSHOTS_MAX) return sink.end(definiteFailure("too-many-requests"));
+        if (this.#streams.size >= CONCURRENT_SNAPSHOTS_MAX)
+          return sink.end(definiteFailure("too-many-requests"));
         const { directory } = this.options;
         const newStream = new SnapshotStream(
           { directory, candidates: this.#candidateMembers(), startAfter: this.#lastConversion },
@@ -67,7 +68,10 @@ export class SnapshotApi {
     for (const stream of [...this.#streams]) stream.stop();
   }
 
-  /** Records a snapshot as a backup in the cluster's timeline (its list of notable events), because many operators back up with `etcdctl snapshot save`. */
+  /**
+   * Records a snapshot as a backup in the cluster's timeline (its list of notable events), because many
+   * operators back up with `etcdctl snapshot save`.
+   */
   #recordInTimeline(outcome: RequestFailure | "sent", client = "a client"): void {
     const { queries, directory, randomTransferId } = this.dependencies;
     const eventIdAndTime = { id: `snapshot/${randomTransferId()}`, time: Date.now() };

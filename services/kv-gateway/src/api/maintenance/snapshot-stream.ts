@@ -41,7 +41,10 @@ const FILE_READ_BYTES = 16 * BLOB_BYTES;
 const STORAGE_VERSION = "3.5.0";
 /** The timeout of a read barrier, which confirms that a member has applied every acknowledged write. */
 const READ_BARRIER_TIMEOUT_MS = 1000;
-/** The timing of the search for a member that has caught up, in milliseconds. `max` is the longest total wait, and `pause` is the pause between two attempts. */
+/**
+ * The timing of the search for a member that has caught up, in milliseconds. `max` is the longest total wait,
+ * and `pause` is the pause between two attempts.
+ */
 const CATCH_UP_MS = { max: 30_000, pause: 200 };
 /**
  * The options for transferring a member's state to the gateway. There is no rate limit, because a client is

@@ -39,9 +39,13 @@ export interface ContendDependencies {
 }
 
 /**
- * Adds a key with the request's lease to the queue of a lock or an election, and waits until that key is first. The queue logic is the client library's `ContenderQueue`. This function adds the gateway's caller identity and failure codes.
+ * Adds a key with the request's lease to the queue of a lock or an election, and waits until that key is
+ * first. The queue logic is the client library's `ContenderQueue`. This function adds the gateway's caller
+ * identity and failure codes.
  *
- * If the call fails or the caller disconnects, the key is deleted. As in etcd, this includes a key that an earlier call created, unless that key was already first in the queue. If the client has retried the call, the key is left for the retry.
+ * If the call fails or the caller disconnects, the key is deleted. As in etcd, this includes a key that an
+ * earlier call created, unless that key was already first in the queue. If the client has retried the call,
+ * the key is left for the retry.
  */
 export async function contend(
   { name, lease, value, overwritesValue, keyLostFailure }: ContendRequest,
@@ -72,7 +76,11 @@ export async function contend(
   }
 }
 
-/** Returns the id of the entry that a request gets in the queue of a lock or an election. A retry of the request has the same id, and is recognized by it. A request without a lease has no id, because every such request gets a new queue entry. */
+/**
+ * Returns the id of the entry that a request gets in the queue of a lock or an election. A retry of the
+ * request has the same id, and is recognized by it. A request without a lease has no id, because every such
+ * request gets a new queue entry.
+ */
 export function queueEntryId({
   name,
   lease,

@@ -33,7 +33,9 @@ export class LeaderObservation implements StreamCall {
     private readonly sink: StreamSink,
   ) {
     if (context.timeoutMs > TIMER_MS_MAX) return;
-    this.#deadlineTimer = clock.setTimer(context.timeoutMs, () => this.#end(definiteFailure("deadline-exceeded")));
+    this.#deadlineTimer = clock.setTimer(context.timeoutMs, () =>
+      this.#end(definiteFailure("deadline-exceeded")),
+    );
   }
 
   /**

@@ -43,7 +43,8 @@ export class LeaderWatch {
     { requireLeader, watchable }: Pick<CallContext, "requireLeader" | "watchable">,
     private readonly failed: (failure: RequestFailure) => void,
   ) {
-    // The client sees the successive watchers as one watch, which may outlive the client's token. So a new watcher is checked with `checkOpenWatch`, as if it had been open all along.
+    // The client sees the successive watchers as one watch, which may outlive the client's token. So a new
+    // watcher is checked with `checkOpenWatch`, as if it had been open all along.
     const checkRange: WatchableRanges["checkOpenWatch"] = (range) =>
       (this.#permissionRefusal ??= watchable?.checkOpenWatch(range));
     this.#stream = watch.open(

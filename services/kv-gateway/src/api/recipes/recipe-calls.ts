@@ -15,7 +15,10 @@ import { RecipeError, REPLACED_BY_RETRY, type Caller, type RecipeStore } from ".
 /** The maximum delay of a Node.js timer, about 24 days. A longer timeout is treated as no timeout. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** The maximum number of callers that wait for the same entry in the queue of a lock or an election. These callers are a request and its retries. Each of them keeps its request in memory. */
+/**
+ * The maximum number of callers that wait for the same entry in the queue of a lock or an election. These
+ * callers are a request and its retries. Each of them keeps its request in memory.
+ */
 const CALLERS_PER_ENTRY_MAX = 16;
 
 /** A running lock or election call, with the callbacks that wait for its response, oldest first. */
@@ -30,9 +33,12 @@ interface RequestDecoder<Request> {
 }
 
 /**
- * Runs the calls of the Lock and Election services. It limits their number, and aborts a call when its caller disconnects, its deadline passes or the gateway stops. An aborted call counts towards the limit until its key has been deleted.
+ * Runs the calls of the Lock and Election services. It limits their number, and aborts a call when its caller
+ * disconnects, its deadline passes or the gateway stops. An aborted call counts towards the limit until its
+ * key has been deleted.
  *
- * A caller over NATS may give up and retry, and NATS doesn't report that. Without a deadline, its earlier call would keep waiting. So a retry replaces the earlier call, and both callers get the retry's response.
+ * A caller over NATS may give up and retry, and NATS doesn't report that. Without a deadline, its earlier
+ * call would keep waiting. So a retry replaces the earlier call, and both callers get the retry's response.
  */
 export class RecipeCalls {
   readonly #runningCalls = new Set<AbortController>();

@@ -210,7 +210,11 @@ function callMethod<Response, Result>(
   });
 }
 
-/** Marks a failure of the KV service as indirect: it reaches the client through the Lock or Election service. As in etcd, the client then sees the status code UNKNOWN. The failure "stopped" is not marked, and keeps its code. */
+/**
+ * Marks a failure of the KV service as indirect: it reaches the client through the Lock or Election service.
+ * As in etcd, the client then sees the status code UNKNOWN. The failure "stopped" is not marked, and keeps
+ * its code.
+ */
 function asIndirectFailure(failure: RequestFailure): RequestFailure {
   return failure.code === "stopped" ? failure : { ...failure, indirect: true };
 }

@@ -8,7 +8,9 @@ import { encodeEvents, RESPONSE_HEAD_BYTES_MAX, type ResponseFormat } from "./re
 export interface LargeRevisionOptions {
   readonly revision: Revision;
   readonly flow: FlowKey;
-  /** Whether the client gets the revision as fragments, as one response in parts, or as one whole response. */
+  /**
+   * Whether the client gets the revision as fragments, as one response in parts, or as one whole response.
+   */
   readonly form: ResponseFormat;
   /** The largest response that the client accepts, in bytes. */
   readonly responseBytesMax: number;

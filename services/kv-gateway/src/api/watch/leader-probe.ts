@@ -8,7 +8,10 @@ export interface LeaderProbeDependencies {
   readonly queries: NodeQueries;
 }
 
-/** Checks regularly that the leader still leads. It runs while at least one watch stream requires a leader. Without this check, a gateway that gets no requests wouldn't notice that the leader has crashed. */
+/**
+ * Checks regularly that the leader still leads. It runs while at least one watch stream requires a leader.
+ * Without this check, a gateway that gets no requests wouldn't notice that the leader has crashed.
+ */
 export class LeaderProbe {
   #timer: Timer | undefined;
   #streamCount = 0;

@@ -1,6 +1,10 @@
 import { BackOff, type Clock, type Timer } from "@quorate/base";
 
-/** The backoff for repeating a watch progress request while the fan-out lags. It starts short, because the fan-out usually lags by only one message. It grows, because a fan-out that has lost contact with the leader may lag for a long time. */
+/**
+ * The backoff for repeating a watch progress request while the fan-out lags. It starts short, because the
+ * fan-out usually lags by only one message. It grows, because a fan-out that has lost contact with the leader
+ * may lag for a long time.
+ */
 const BACK_OFF = { firstMs: 2, maxMs: 500 };
 /**
  * The maximum number of waiting progress requests. At the limit, a new request replaces the newest waiting

@@ -18,7 +18,9 @@ export interface RevisionRelayOptions {
 }
 
 export interface RevisionRelayDependencies {
-  readonly connect: (consumer: (items: readonly WatchItem[], deliveryNumber: number) => void) => WatchConnection;
+  readonly connect: (
+    consumer: (items: readonly WatchItem[], deliveryNumber: number) => void,
+  ) => WatchConnection;
   /** Called when events have arrived, so that `RevisionRelay.next` may return more parts. */
   readonly arrived: () => void;
   /**
@@ -29,13 +31,19 @@ export interface RevisionRelayDependencies {
 }
 
 /**
- * Reads a revision again if its events didn't fit into memory, and forwards them as fast as the client reads. The first read was needed to learn the total size, because gRPC sends a message's length before the message.
+ * Reads a revision again if its events didn't fit into memory, and forwards them as fast as the client reads.
+ * The first read was needed to learn the total size, because gRPC sends a message's length before the
+ * message.
  *
- * The relay opens its own stream from a fan-out. It can't use the client's stream, whose flow-control window may be full of later events that wait for this revision.
+ * The relay opens its own stream from a fan-out. It can't use the client's stream, whose flow-control window
+ * may be full of later events that wait for this revision.
  */
 export class RevisionRelay {
   readonly #connection: WatchConnection;
-  /** The response parts that wait to be written. A number in the queue marks the end of a delivery (a batch of events from the fan-out). When `next` reaches the number, it acknowledges that delivery to the fan-out. */
+  /**
+   * The response parts that wait to be written. A number in the queue marks the end of a delivery (a batch of
+   * events from the fan-out). When `next` reaches the number, it acknowledges that delivery to the fan-out.
+   */
   readonly #outputQueue = new Deque<WatchResponsePart | number>();
   #remainingEventCount: number;
 
@@ -61,7 +69,8 @@ export class RevisionRelay {
   /** Removes and returns the next response part to write, or `undefined` if no part has arrived yet. */
   next(): WatchResponsePart | undefined {
     let queueItem = this.#outputQueue.shift();
-    for (; typeof queueItem === "number"; queueItem = this.#outputQueue.shift()) this.#connection.consumed(queueItem);
+    for (; typeof queueItem === "number"; queueItem = this.#outputQueue.shift())
+      this.#connection.consumed(queueItem);
     return queueItem;
   }
 

@@ -61,7 +61,8 @@ export class RevisionResponseBuilder {
    */
   buildParts(encodedEventGroups: readonly Uint8Array[]): WatchResponsePart[] {
     const { form, encodeHead } = this;
-    if (form.kind === "whole") return [{ response: Buffer.concat([encodeHead(false), ...encodedEventGroups]) }];
+    if (form.kind === "whole")
+      return [{ response: Buffer.concat([encodeHead(false), ...encodedEventGroups]) }];
     return encodedEventGroups.flatMap((events): WatchResponsePart[] => {
       const isFirstPart = this.#remainingBytes === this.bytes;
       this.#remainingBytes -= events.length;

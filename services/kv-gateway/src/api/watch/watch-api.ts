@@ -24,7 +24,9 @@ export interface WatchApiOptions {
   readonly gateway: bigint;
   /** The id of the fan-out in the same process, if there is one. It is tried first. */
   readonly localFanout?: bigint | undefined;
-  /** The interval of progress notifications in milliseconds. Each stream lengthens it by a random 0 to 10%. */
+  /**
+   * The interval of progress notifications in milliseconds. Each stream lengthens it by a random 0 to 10%.
+   */
   readonly watchProgressNotifyMs: number;
   /**
    * The nodes' minimum election timeout in milliseconds. Streams that require a leader check for one at this
@@ -83,7 +85,10 @@ const FANOUT_RESPONSE_TIMEOUT_MS = 1000;
 const WATCH_RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 /** The smallest share of the flow-control budget that a watch stream gets, however many streams are open. */
 const STREAM_WINDOW_BYTES_MIN = 16 * 1024;
-/** How long new streams stop preferring the fan-out in this process, after some fan-out has lost contact with the leader. The local fan-out may be the one that has lost contact. */
+/**
+ * How long new streams stop preferring the fan-out in this process, after some fan-out has lost contact with
+ * the leader. The local fan-out may be the one that has lost contact.
+ */
 const AVOID_LOCAL_FANOUT_MS = 10_000;
 /** The fair-queue flow of the watch streams that the gateway opens for itself. */
 const GATEWAY_FLOW = flowOfSender({});
@@ -182,7 +187,10 @@ export class WatchApi {
     return counts;
   }
 
-  /** How far slow clients lag. `revisions` is the lag of the slowest client, and `watchers` is the number of watchers whose clients lag. */
+  /**
+   * How far slow clients lag. `revisions` is the lag of the slowest client, and `watchers` is the number of
+   * watchers whose clients lag.
+   */
   get lag(): { readonly revisions: number; readonly watchers: number } {
     let maxLagRevisions = 0;
     let laggingWatcherCount = 0;

@@ -13,9 +13,16 @@ const PROBE_SCHEDULE = { rounds: 10, roundMs: 250 };
  * For this long after a failed probe, a health check fails immediately instead of waiting for the next probe.
  */
 const FAILURE_CACHE_MS = 1000;
-/** A watch stream without a fan-out is checked every `roundMs`, and is ended after `rounds` checks. All the checks together take longer than a fan-out needs to restart. */
+/**
+ * A watch stream without a fan-out is checked every `roundMs`, and is ended after `rounds` checks. All the
+ * checks together take longer than a fan-out needs to restart.
+ */
 const UNSERVED_STREAM_CHECKS = { rounds: 8, roundMs: 1000 };
-/** A watch stream is ended after this many checks (one per second) in which its fan-out reports that it can't reach the leader. The limit leaves time for the fan-out to recover from a cluster-wide outage: the gateway usually hears of that recovery within 2 s. */
+/**
+ * A watch stream is ended after this many checks (one per second) in which its fan-out reports that it can't
+ * reach the leader. The limit leaves time for the fan-out to recover from a cluster-wide outage: the gateway
+ * usually hears of that recovery within 2 s.
+ */
 const LEADERLESS_FANOUT_CHECKS_MAX = 4;
 
 /**
@@ -60,7 +67,8 @@ export class WatchProbe {
       for (const onResult of waitingCallbacks) onResult(failureMessage);
     };
     const runRound = (): void => {
-      if (this.#isClosed || probeStreams.length === PROBE_SCHEDULE.rounds) return finishProbe(NO_FANOUT_MESSAGE);
+      if (this.#isClosed || probeStreams.length === PROBE_SCHEDULE.rounds)
+        return finishProbe(NO_FANOUT_MESSAGE);
       timer = this.clock.setTimer(PROBE_SCHEDULE.roundMs, runRound);
       const probeStream = this.connect(() => finishProbe(undefined));
       probeStreams.push(probeStream);

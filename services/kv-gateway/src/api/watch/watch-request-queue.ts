@@ -2,7 +2,10 @@ import type { QuotaRefusal } from "@quorate/protocol";
 import type { WatchRequest } from "@quorate/wire";
 import { OrderedSteps, type CancelableWait } from "./ordered-steps";
 
-/** Watch requests that arrive together are scheduled as one group, up to this total cost. A request's cost is its estimated memory, in bytes. */
+/**
+ * Watch requests that arrive together are scheduled as one group, up to this total cost. A request's cost is
+ * its estimated memory, in bytes.
+ */
 const GROUP_COST_MAX = 16 * 1024;
 
 export interface WatchRequestQueueDependencies {
@@ -27,7 +30,10 @@ export interface WatchRequestQueueDependencies {
  * because a separate wait would cost more time and memory than the watcher itself.
  */
 export class WatchRequestQueue {
-  /** The requests that need the next wait for the current users and roles. They arrived while such a wait was already running, and its result may be outdated for them. */
+  /**
+   * The requests that need the next wait for the current users and roles. They arrived while such a wait was
+   * already running, and its result may be outdated for them.
+   */
   #requestsForNextAuthWait: WatchRequest[] = [];
   /** The requests that wait for the current users and roles. */
   readonly #authStage = new OrderedSteps();

@@ -9,9 +9,15 @@ import type { CancelableWait } from "./ordered-steps";
  * several turns to complete, so long turns would add to its latency.
  */
 const COST_PER_TURN = { requests: 128 * 1024, deliveries: 256 * 1024 };
-/** The work that the scheduler assumes for one delivery (a batch of events) from a fan-out, and again for each response that is encoded for it. Work is measured in bytes, and the size of the events is added to this. */
+/**
+ * The work that the scheduler assumes for one delivery (a batch of events) from a fan-out, and again for each
+ * response that is encoded for it. Work is measured in bytes, and the size of the events is added to this.
+ */
 const ENCODING_COST = 1024;
-/** The work that the scheduler assumes for copying an encoded response for one watcher. Work is measured in bytes, and the size of the events is added to this. */
+/**
+ * The work that the scheduler assumes for copying an encoded response for one watcher. Work is measured in
+ * bytes, and the size of the events is added to this.
+ */
 const COPY_COST = 64;
 /**
  * The memory limit for watch requests that wait in the scheduler. Event deliveries need no such limit,

@@ -56,7 +56,10 @@ export interface WatchSink {
    * `drained`.
    */
   write(response: Uint8Array, followingBytes?: number): boolean;
-  /** Writes responses that share one body, as many as the client's buffer takes. Returns false if the stream should wait for `drained`. */
+  /**
+   * Writes responses that share one body, as many as the client's buffer takes. Returns false if the stream
+   * should wait for `drained`.
+   */
   writeShared(shared: SharedMessages): boolean;
   /** Ends the stream. Nothing is written afterwards. */
   fail(failure: RequestFailure): void;
@@ -106,7 +109,10 @@ export interface WatchStreamDependencies {
   readonly connect: (
     consumer: (items: readonly WatchItem[], deliveryNumber: number, origin: WatchOrigin) => void,
   ) => WatchConnection;
-  /** Starts the trace span for a new watcher, or returns `undefined` if the trace isn't sampled. Set only if tracing is on. */
+  /**
+   * Starts the trace span for a new watcher, or returns `undefined` if the trace isn't sampled. Set only if
+   * tracing is on.
+   */
   readonly startSpan?: ((range: KeyRange) => CallTrace | undefined) | undefined;
   /** Called when the fan-out starts to report that it reaches no leader. */
   readonly cutOff: () => void;
@@ -194,7 +200,10 @@ type EventsItem = Extract<WatchItem, { kind: "events" }>;
  * responses for the whole stream.
  */
 const NO_WATCH_ID = -1n;
-/** The memory limits for queued watch requests: for one stream, and for all streams together. At either limit, a stream stops reading requests. */
+/**
+ * The memory limits for queued watch requests: for one stream, and for all streams together. At either limit,
+ * a stream stops reading requests.
+ */
 const QUEUED_REQUEST_BYTES_MAX = { perStream: 1024 * 1024, all: 16 * 1024 * 1024 };
 /** The estimated memory of a watch stream without watchers. */
 const EMPTY_STREAM_BYTES = 6 * 1024;
@@ -249,7 +258,9 @@ export class WatchStream {
   readonly #watchersByNumber = new Map<WatcherNumber, ClientWatcher>();
   readonly #pendingCreates = new Deque<PendingCreate>();
   readonly #requestQueue: WatchRequestQueue;
-  /** The batches of items from the fan-out that wait for the current users and roles, or for the scheduler. */
+  /**
+   * The batches of items from the fan-out that wait for the current users and roles, or for the scheduler.
+   */
   readonly #pendingDeliveries = new OrderedSteps();
   /** Tracks the client's watch progress requests. Created at the first such request. */
   #progressRequests: ProgressRequests | undefined;
@@ -476,7 +487,10 @@ export class WatchStream {
       return this.#respondToCreates();
     }
     const { revision, compactRevision } = this.dependencies.newestSeen;
-    if (this.#revisionsAtLastCreate?.revision !== revision || this.#revisionsAtLastCreate.compactRevision !== compactRevision)
+    if (
+      this.#revisionsAtLastCreate?.revision !== revision ||
+      this.#revisionsAtLastCreate.compactRevision !== compactRevision
+    )
       this.#revisionsAtLastCreate = { revision, compactRevision };
     const { prevKv, noPut, noDelete, startRevision, progressNotify, fragment } = request;
     const spec = { range: packedRange, prevKv, noPut, noDelete };
@@ -586,7 +600,8 @@ export class WatchStream {
       cancelReason !== undefined ||
       this.#pendingDeliveries.size > 0 ||
       this.#connection.isBehind(watcher.number);
-    if (this.#watchersById.delete(watcher.watchId)) this.#trackMemory(-estimateWatcherMemory(watcher.spec.range));
+    if (this.#watchersById.delete(watcher.watchId))
+      this.#trackMemory(-estimateWatcherMemory(watcher.spec.range));
     if (this.#watchersByNumber.has(watcher.number)) this.#connection.cancel(watcher.number);
     this.#removeWatcher(watcher);
     this.#queueResponse({
@@ -612,7 +627,9 @@ export class WatchStream {
     const wasCutOff = this.#isFanoutCutOff;
     this.#isFanoutCutOff = origin.isCutOff === true;
     if (this.#isFanoutCutOff && !wasCutOff) this.dependencies.cutOff();
-    // A heartbeat from the fan-out has no items, and repeats the previous delivery number. It only reports the revision that the fan-out has reached. Drop it while other deliveries are queued: the next heartbeat follows within a second.
+    // A heartbeat from the fan-out has no items, and repeats the previous delivery number. It only reports
+    // the revision that the fan-out has reached. Drop it while other deliveries are queued: the next
+    // heartbeat follows within a second.
     if (deliveryNumber === this.#lastDeliveryNumber && this.#pendingDeliveries.size > 0) return;
     this.#lastDeliveryNumber = deliveryNumber;
     const { authVersion } = origin;
@@ -632,7 +649,8 @@ export class WatchStream {
     const nextRevision = items.findLast((item) => item.kind === "events")?.next;
     this.#unwrittenRevisions.push(nextRevision === undefined ? this.#connection.revision : nextRevision - 1);
     this.#outputQueue.push({ consumed: deliveryNumber });
-    this.#respondToCreates(); // a refused create can't be answered until a delivery has brought the fan-out's revision
+    // A refused create can't be answered until a delivery has brought the fan-out's revision.
+    this.#respondToCreates();
     this.#flush();
   }
 
@@ -790,7 +808,10 @@ export class WatchStream {
     for (const entry of laterOutputs) this.#outputQueue.push(entry);
   }
 
-  /** Creates a reader that fetches a large revision from a fan-out again, because its events didn't fit into memory. */
+  /**
+   * Creates a reader that fetches a large revision from a fan-out again, because its events didn't fit into
+   * memory.
+   */
   #createRelay(
     spec: WatcherSpec,
     { options, size }: LargeRevision,
@@ -811,7 +832,12 @@ export class WatchStream {
   #respondInFragments({ watchId }: ClientWatcher, revision: Revision, events: readonly Uint8Array[]): void {
     const fragments = splitIntoFragments(events, this.options.fragmentBytes);
     fragments.forEach((fragmentEvents, index) => {
-      this.#queueResponse({ watchId, revision, events: fragmentEvents, fragment: index < fragments.length - 1 });
+      this.#queueResponse({
+        watchId,
+        revision,
+        events: fragmentEvents,
+        fragment: index < fragments.length - 1,
+      });
     });
   }
 

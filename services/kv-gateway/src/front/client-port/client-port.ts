@@ -128,7 +128,10 @@ export class ClientPort implements AsyncDisposable {
     this.servers[protocol](socket, isEncrypted);
   }
 
-  /** Reads a connection's first bytes to detect its protocol. Then it passes the connection on, or refuses it in that protocol if `isRefused` is set. */
+  /**
+   * Reads a connection's first bytes to detect its protocol. Then it passes the connection on, or refuses it
+   * in that protocol if `isRefused` is set.
+   */
   #sniff(socket: Socket, isEncrypted: boolean, isRefused = false): void {
     let receivedBytes: Buffer | undefined;
     const destroySocket = (): void => void socket.destroy();

@@ -130,7 +130,8 @@ export class ClientPorts {
       ...[listenClientUrls, listenClientHttpUrls, listenPageUrls, listenMetricsUrls].flat(),
     ];
     const clientAccess = new HttpAccess({ ...options, ownUrls });
-    // As in etcd, the host whitelist doesn't restrict the metrics addresses. There, a whitelisted host only counts as one of the gateway's own URLs, so that browsers may use that host.
+    // As in etcd, the host whitelist doesn't restrict the metrics addresses. There, a whitelisted host only
+    // counts as one of the gateway's own URLs, so that browsers may use that host.
     const whitelistedUrls = options.hostWhitelist?.map((host) => `http://${host}`) ?? [];
     const metricsAccess = new HttpAccess({
       corsOrigins: options.corsOrigins,

@@ -52,7 +52,10 @@ export interface GrpcCallDependencies {
   readonly incompleteRequests?: IncompleteRequests | undefined;
   /** The queue in which large request messages wait for memory. Unset if they needn't wait. */
   readonly largeRequests?: LargeRequests | undefined;
-  /** Identifies the client, so that its large messages are queued fairly. It never names a token's user, because the token is checked only after the message has arrived. */
+  /**
+   * Identifies the client, so that its large messages are queued fairly. It never names a token's user,
+   * because the token is checked only after the message has arrived.
+   */
   readonly sender?: Sender;
 }
 
@@ -161,7 +164,10 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     this.dependencies.stream.growWindow(bytes);
   }
 
-  /** Fails the call because its message is incomplete: the rest is overdue, or too many messages are incomplete. */
+  /**
+   * Fails the call because its message is incomplete: the rest is overdue, or too many messages are
+   * incomplete.
+   */
   giveUp(reason: "too-late" | "too-many"): void {
     this.#abort(
       reason === "too-many"

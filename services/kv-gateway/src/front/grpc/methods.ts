@@ -28,7 +28,8 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
           if (outcome.kind === "failed") return call.end(outcome.failure);
           const { bytes, chunks, memoryHandle } = outcome;
           responsePartFetcher = outcome.parts;
-          if (!call.isOpen) return responsePartFetcher?.close(); // the client has left while its response waited for memory
+          // The client has left while its response waited for memory.
+          if (!call.isOpen) return responsePartFetcher?.close();
           // A large response is sent without a copy. It counts as memory in use until the client has it.
           memoryHandle?.retain();
           if (memoryHandle !== undefined) stream.once("close", () => memoryHandle.release());

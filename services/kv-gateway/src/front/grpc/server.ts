@@ -41,7 +41,8 @@ export interface GrpcServerOptions {
   /** The HTTP/2 keepalive settings. Default {@link DEFAULT_KEEPALIVE}. */
   readonly keepalive?: KeepaliveOptions;
   /**
-   * The maximum number of concurrent calls on one connection, or 0 for no limit. Default {@link DEFAULT_STREAMS_PER_CONNECTION_MAX}.
+   * The maximum number of concurrent calls on one connection, or 0 for no limit. Default
+   * {@link DEFAULT_STREAMS_PER_CONNECTION_MAX}.
    */
   readonly streamsMax?: number;
   /** If true, the common name in a client's certificate is used as the client's user name. Default: false. */

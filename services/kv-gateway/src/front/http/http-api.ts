@@ -64,7 +64,10 @@ export interface HttpApiDependencies {
 const BODY_BYTES_PER_MESSAGE_BYTE = 2;
 
 const WITNESS_UNUSABLE_WARNING = "NO RESERVE: the witness can't be used";
-/** The warnings that `/health` adds, by the state of the witness (the external tie-breaker). In these states the cluster is healthy, but has no fault tolerance left. */
+/**
+ * The warnings that `/health` adds, by the state of the witness (the external tie-breaker). In these states
+ * the cluster is healthy, but has no fault tolerance left.
+ */
 const WITNESS_WARNINGS: Readonly<Record<string, string | undefined>> = {
   claimed: "NO RESERVE: half of the voters serve alone, and new writes may be only on their disks",
   missing: WITNESS_UNUSABLE_WARNING,
@@ -78,7 +81,10 @@ export interface HttpApi {
   readonly fullHandler: HttpHandler;
   /** Serves only the metrics, health and version endpoints, for `--listen-metrics-urls`. */
   readonly monitoringHandler: HttpHandler;
-  /** Provides all metrics, including those that name key prefixes and users. They are for the metrics collector that the operator has configured. */
+  /**
+   * Provides all metrics, including those that name key prefixes and users. They are for the metrics
+   * collector that the operator has configured.
+   */
   readonly metrics: MetricSource;
   /** The checks of `/livez`. */
   readonly liveChecks: readonly HealthCheck[];
@@ -125,7 +131,10 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     ["/version", versionHandler],
     [
       "/metrics",
-      metricsPage(metrics, options.metricsWithNames === true ? renderMetricsWithNames : namedMetricsIfAuthOff),
+      metricsPage(
+        metrics,
+        options.metricsWithNames === true ? renderMetricsWithNames : namedMetricsIfAuthOff,
+      ),
     ],
     healthRoute(registry, (query, done) =>
       checks.checkHealth(query.getAll("exclude"), query.get("serializable") === "true", done),

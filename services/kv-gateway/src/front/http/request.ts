@@ -83,7 +83,11 @@ export function clientAddressOf({ clientAddress, socket }: RequestHead): string 
  */
 export type BodyResult = Uint8Array | "too-large" | "too-late" | "too-many" | "gone";
 
-/** A body that is too large is still read and discarded, up to this multiple of the size limit. Some clients read nothing until they have sent their whole body, and would otherwise miss the error response. If a client sends even more, its connection is closed. */
+/**
+ * A body that is too large is still read and discarded, up to this multiple of the size limit. Some clients
+ * read nothing until they have sent their whole body, and would otherwise miss the error response. If a
+ * client sends even more, its connection is closed.
+ */
 const OVERSIZED_BODY_DISCARD_FACTOR = 4;
 
 /**
@@ -99,7 +103,10 @@ export function awaitAdmission(
   // An HTTP/2 request (which has no `socket`) never waits, because pausing its stream would block the whole
   // connection.
   const announcedBodyBytes = request.socket === undefined ? 0 : Number(request.headers["content-length"]);
-  if (largeRequests === undefined || !(announcedBodyBytes > INITIAL_WINDOW_BYTES && announcedBodyBytes <= bodyBytesMax))
+  if (
+    largeRequests === undefined ||
+    !(announcedBodyBytes > INITIAL_WINDOW_BYTES && announcedBodyBytes <= bodyBytesMax)
+  )
     return onSettled(true);
   const settle = (isAdmitted: boolean): void => {
     onSettled(isAdmitted);
@@ -114,7 +121,11 @@ export function awaitAdmission(
   };
   request.pause();
   response.on("close", () => largeRequests.release(largeRequest));
-  largeRequests.enqueue(largeRequest, announcedBodyBytes, flowOfSender({ address: formatAddress(request.socket ?? {}) }));
+  largeRequests.enqueue(
+    largeRequest,
+    announcedBodyBytes,
+    flowOfSender({ address: formatAddress(request.socket ?? {}) }),
+  );
 }
 
 /**

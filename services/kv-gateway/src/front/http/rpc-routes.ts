@@ -15,7 +15,10 @@ export interface RpcRoutes {
   stop(): void;
 }
 
-/** Creates a handler for every HTTP path that the proto files declare. A test makes sure that every declared operation has an implementation. */
+/**
+ * Creates a handler for every HTTP path that the proto files declare. A test makes sure that every declared
+ * operation has an implementation.
+ */
 export function rpcRoutes({ unary, streams }: ApiMethods, dependencies: RouteDependencies): RpcRoutes {
   const openStreams: OpenStreams = new Set();
   const createHandler = ({ name }: DeclaredRpc): HttpHandler => {

@@ -74,7 +74,11 @@ class HttpStream implements StreamSink, IncompleteRequest {
   readonly host: string;
   readonly #splitter: JsonSplitter;
   readonly #startedAt: Instant;
-  /** The JSON requests that have arrived but were not passed to the call yet. `END_OF_REQUESTS` follows the last one. The queue is needed because one chunk may hold thousands of requests, and the call may pause the stream between two of them. */
+  /**
+   * The JSON requests that have arrived but were not passed to the call yet. `END_OF_REQUESTS` follows the
+   * last one. The queue is needed because one chunk may hold thousands of requests, and the call may pause
+   * the stream between two of them.
+   */
   readonly #pendingRequests = new Deque<string | typeof END_OF_REQUESTS>();
   #call: StreamCall | undefined;
   #isOpen = true;
@@ -178,7 +182,10 @@ class HttpStream implements StreamSink, IncompleteRequest {
     }
   }
 
-  /** Ends the stream because a JSON object is incomplete: the rest is overdue, or too many requests are incomplete. */
+  /**
+   * Ends the stream because a JSON object is incomplete: the rest is overdue, or too many requests are
+   * incomplete.
+   */
   giveUp(reason: "too-late" | "too-many"): void {
     this.abort(
       reason === "too-many"

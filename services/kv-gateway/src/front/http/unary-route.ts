@@ -41,7 +41,10 @@ export function unaryRoute(rpcName: string, method: ApiMethod, dependencies: Rou
     (_request, _context, done) => fail(done, "message-too-large", tooLargeMessage),
     meters.forRpc(rpcName),
   );
-  const routeOptions: RouteOptions = { isStrict: findOperation(rpcName)?.isStrict, responseBytesMax: Infinity };
+  const routeOptions: RouteOptions = {
+    isStrict: findOperation(rpcName)?.isStrict,
+    responseBytesMax: Infinity,
+  };
   const serve: HttpHandler = (request, response) => {
     const contextOrError = parseHttpContext(request, routeOptions);
     readBody(request, bodyBytesMax, incompleteRequests, (body) => {
@@ -62,7 +65,8 @@ export function unaryRoute(rpcName: string, method: ApiMethod, dependencies: Rou
   return (request, response) =>
     awaitAdmission(request, response, dependencies, (isAdmitted) => {
       if (isAdmitted) void serve(request, response);
-      else sendOutcome(response, rpcName, { kind: "failed", failure: tooManyRequests(RETRY_AFTER_MS) }, failed);
+      else
+        sendOutcome(response, rpcName, { kind: "failed", failure: tooManyRequests(RETRY_AFTER_MS) }, failed);
     });
 }
 

@@ -100,7 +100,12 @@ export function natsMethods(
   return [...methods, { service: "kv", method: "batch", call: checkedBatchMethod, json: undefined }];
 }
 
-/** Wraps one call of a batch with the check for that call's permission. The batch as a whole has already been checked for the permission "keys", against the gateway's cached users. So a call that needs only "keys" normally skips its own check. The exception is a batch without a caller, which gets through if authentication was just turned on. */
+/**
+ * Wraps one call of a batch with the check for that call's permission. The batch as a whole has already been
+ * checked for the permission "keys", against the gateway's cached users. So a call that needs only "keys"
+ * normally skips its own check. The exception is a batch without a caller, which gets through if
+ * authentication was just turned on.
+ */
 function guardedInBatch(permission: Permission, method: ApiMethod, authenticator: Authenticator): ApiMethod {
   const guarded = guardedMethod(permission, method, authenticator);
   if (permission !== "keys") return guarded;

@@ -38,7 +38,9 @@ export function batchMethod(
       });
     }
     const collector = new BatchResponseCollector(calls.length, context, memory, done);
-    // A physical compaction waits until earlier multi-part responses have been fetched. A batch normally leaves its large responses at their members until all its calls complete, so the two would wait for each other. Therefore a batch with such a compaction fetches its responses at once.
+    // A physical compaction waits until earlier multi-part responses have been fetched. A batch normally
+    // leaves its large responses at their members until all its calls complete, so the two would wait for
+    // each other. Therefore a batch with such a compaction fetches its responses at once.
     const batchContext = calls.some(isPhysicalCompaction) ? context : { ...context, batch: memory };
     calls.forEach((call, index) => {
       methodForKind(call.kind)(call.bytes, withCallTrace(call, batchContext), (outcome) =>

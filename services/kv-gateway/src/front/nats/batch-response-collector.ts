@@ -33,7 +33,10 @@ import {
 import type { ResponseMemoryHandle, CallOutcome } from "../../call/routed-call";
 import { flowOfCall } from "../../call/flows";
 
-/** While a batch is fetching this many bytes from the members, it starts no further fetch. The limit exists because a member holds several copies of a response while it is fetched. */
+/**
+ * While a batch is fetching this many bytes from the members, it starts no further fetch. The limit exists
+ * because a member holds several copies of a response while it is fetched.
+ */
 const FETCHING_BYTES_MAX = 1024 * 1024;
 
 /** The memory accounting that all batches of a gateway share. */
@@ -53,7 +56,10 @@ export class BatchMemory {
     readonly delivery: Pick<LargeResponseDelivery, "reserveForJoining" | "acquireStreamingSlot">,
   ) {}
 
-  /** True once the batches together buffer half of `bufferedBytesMax`. Smaller responses then stay at their members too. */
+  /**
+   * True once the batches together buffer half of `bufferedBytesMax`. Smaller responses then stay at their
+   * members too.
+   */
   get isFull(): boolean {
     return this.bufferedBytes >= this.bufferedBytesMax / 2;
   }
@@ -199,11 +205,17 @@ export class BatchResponseCollector {
   }
 }
 
-/** A piece of a batch's response: bytes in memory, or a call's response that must still be fetched from its member. */
+/**
+ * A piece of a batch's response: bytes in memory, or a call's response that must still be fetched from its
+ * member.
+ */
 type Chunk = Uint8Array | PartFetcher;
 type AcquireSlot = (onAcquired: (slot: Pick<MemoryReservation, "release">) => void) => void;
 
-/** Provides a batch's response chunk by chunk. That needs a streaming slot, of which there are few. The slot is acquired only when the client requests the first chunk, so a client that has given up never takes one. */
+/**
+ * Provides a batch's response chunk by chunk. That needs a streaming slot, of which there are few. The slot
+ * is acquired only when the client requests the first chunk, so a client that has given up never takes one.
+ */
 class BatchResponseStream implements AnswerStream {
   #nextChunkIndex = 0;
   #slot: Pick<MemoryReservation, "release"> | undefined;

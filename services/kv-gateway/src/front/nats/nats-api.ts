@@ -82,10 +82,16 @@ const JSON_ENCODINGS = {
 
 type JsonEncoding = (typeof JSON_ENCODINGS)[keyof typeof JSON_ENCODINGS];
 
-/** The callbacks that decide which NATS clients send their requests to this gateway. See `ServiceEndpoint` and `InstanceOptions`. */
+/**
+ * The callbacks that decide which NATS clients send their requests to this gateway. See `ServiceEndpoint` and
+ * `InstanceOptions`.
+ */
 export type ClientAffinity = Pick<ServiceEndpoint, "takesOwnClients" | "takesOwnReads"> &
   Partial<Pick<InstanceOptions, "state" | "sawRequestOfGroup">> & {
-    /** Returns the current write epoch, if it is known. The client library must send this epoch with its writes, so that the leader can reject late writes. */
+    /**
+     * Returns the current write epoch, if it is known. The client library must send this epoch with its
+     * writes, so that the leader can reject late writes.
+     */
     readonly epoch?: () => string | undefined;
   };
 
@@ -258,7 +264,11 @@ export class NatsApi {
     this.#fail(
       methodName,
       caller,
-      responseTooLargeFailure(methodName, (outcome.stream ?? outcome.chunks ?? outcome.bytes).length, brokerMessageBytesMax),
+      responseTooLargeFailure(
+        methodName,
+        (outcome.stream ?? outcome.chunks ?? outcome.bytes).length,
+        brokerMessageBytesMax,
+      ),
     );
   }
 

@@ -24,7 +24,8 @@ export function responseTooLargeFailure(
 ): RequestFailure {
   const sizeExplanation = `its answer has ${responseBytes} bytes, and the broker carries ${bytesMax ?? "fewer"} in one message (max_payload)`;
   if (isReadOnlyMethod(methodName)) return readTooLargeFailure(methodName, sizeExplanation);
-  // The write has taken effect. It is still reported as an unknown outcome, because that tells a plain NATS client that the write may have happened. The detail text says that it did.
+  // The write has taken effect. It is still reported as an unknown outcome, because that tells a plain NATS
+  // client that the write may have happened. The detail text says that it did.
   return {
     code: "message-too-large",
     unknownOutcome: true,

@@ -19,7 +19,10 @@ export interface AuditFileOptions {
 export const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 /** How long the file waits after a failed write before it tries again. */
 const WRITE_RETRY_DELAY_MS = 1000;
-/** The minimum interval between two checks of whether the audit file was deleted, renamed or truncated. The check has no timer: the first write after this interval runs it. */
+/**
+ * The minimum interval between two checks of whether the audit file was deleted, renamed or truncated. The
+ * check has no timer: the first write after this interval runs it.
+ */
 const FILE_CHECK_INTERVAL_MS = 1000;
 const LINE_FEED = 0x0a;
 

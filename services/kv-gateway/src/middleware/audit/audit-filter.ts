@@ -12,8 +12,8 @@ export interface AuditFilterOptions {
   /** Users whose requests are left out. */
   readonly exceptUsers: readonly string[];
   /**
-   * If not empty, a request with keys is recorded only if it touches one of these prefixes (percent-encoded by
-   * `keyText`). Requests without keys are not affected.
+   * If not empty, a request with keys is recorded only if it touches one of these prefixes (percent-encoded
+   * by `keyText`). Requests without keys are not affected.
    */
   readonly prefixes: readonly string[];
 }

@@ -67,7 +67,9 @@ export class AuditLog {
     if (keys === undefined || keys.length < SPLIT_KEY_COUNT_MIN) return this.#append(entry);
     let partNumber = 1;
     for (const keysOfPart of slicesBySize(keys, estimateKeyBytes, ENTRY_KEY_BYTES_MAX)) {
-      this.#append(partNumber === 1 ? { ...entry, keys: keysOfPart } : { ...entry, keys: keysOfPart, part: partNumber });
+      this.#append(
+        partNumber === 1 ? { ...entry, keys: keysOfPart } : { ...entry, keys: keysOfPart, part: partNumber },
+      );
       partNumber += 1;
     }
   }

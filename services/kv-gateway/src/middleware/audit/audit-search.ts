@@ -84,7 +84,11 @@ function openAllFiles(path: string): number[] {
 function forEachLine(fileDescriptor: number, visit: (line: string) => void): void {
   const chunk = Buffer.alloc(READ_CHUNK_BYTES);
   let partialLine: Buffer[] = [];
-  for (let bytesRead = readSync(fileDescriptor, chunk); bytesRead > 0; bytesRead = readSync(fileDescriptor, chunk)) {
+  for (
+    let bytesRead = readSync(fileDescriptor, chunk);
+    bytesRead > 0;
+    bytesRead = readSync(fileDescriptor, chunk)
+  ) {
     let lineStart = 0;
     for (
       let lineEnd = chunk.indexOf(LINE_FEED);

@@ -47,7 +47,8 @@ export class AuditSearches {
   #startWorker(): Worker {
     const worker = this.startThread();
     worker.on("message", (response: AuditSearchOutcome) => {
-      // Ignore a late response from a thread that has crashed. The callbacks of its searches have already got an error.
+      // Ignore a late response from a thread that has crashed. The callbacks of its searches have already got
+      // an error.
       if (worker === this.#worker) this.#waitingCallbacks.shift()?.(response);
     });
     worker.on("error", (error) => this.#failAll(messageOf(error)));

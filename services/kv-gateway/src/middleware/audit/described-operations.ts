@@ -85,13 +85,18 @@ interface Decoder<T> {
   decode(bytes: Uint8Array): T;
 }
 
-/** Builds the `describe` function of an operation whose audit entry has only details. `toDetails` extracts them from the decoded request. */
+/**
+ * Builds the `describe` function of an operation whose audit entry has only details. `toDetails` extracts
+ * them from the decoded request.
+ */
 function describeByDetails<T>(
   requestDecoder: Decoder<T>,
   toDetails: (request: T) => Readonly<Record<string, string>>,
 ): Pick<DescribedOperation, "describe"> {
   return {
-    describe: (bytes) => ({ details: truncateValues(toDetails(decodeMessage("request", requestDecoder, bytes))) }),
+    describe: (bytes) => ({
+      details: truncateValues(toDetails(decodeMessage("request", requestDecoder, bytes))),
+    }),
   };
 }
 

@@ -8,7 +8,10 @@ export interface KeySelection {
   readonly start: string;
   /** The exclusive end of the selection, or `undefined` if it has no upper bound. */
   readonly end: string | undefined;
-  /** The key's SHA-256 hash, set only if a single key is selected. An audit entry stores only the beginning and the hash of a long key, so such a key is matched by its hash. */
+  /**
+   * The key's SHA-256 hash, set only if a single key is selected. An audit entry stores only the beginning
+   * and the hash of a long key, so such a key is matched by its hash.
+   */
   readonly sha256?: string;
 }
 

@@ -103,7 +103,9 @@ export class RequestAudit {
     };
   }
 
-  /** True while requests that need an audit entry are refused, because the audit log can't write its entries. */
+  /**
+   * True while requests that need an audit entry are refused, because the audit log can't write its entries.
+   */
   get isRefusing(): boolean {
     return this.refusesWhenBehind && this.dependencies.log.isBehind;
   }
@@ -151,7 +153,10 @@ function withAbandonListener(pendingCall: Abandonable, onAbandon: () => void): A
  */
 class AuditedCall implements CallObserver {
   #user: string | undefined;
-  /** True once a part of this request, such as a watcher or a call of a batch, was passed to the audit filter on its own. */
+  /**
+   * True once a part of this request, such as a watcher or a call of a batch, was passed to the audit filter
+   * on its own.
+   */
   #hasRecordedParts = false;
   #hasSentResponse = false;
   #isFinished = false;
@@ -191,7 +196,11 @@ class AuditedCall implements CallObserver {
     this.#recordOutcome(request, { outcome: "ok" }, bytes, parts === undefined);
   }
 
-  /** Called for each response of an endless stream, which runs until its caller disconnects. The first response records the stream as successful. After that, the stream gets another entry only if its permission is revoked. */
+  /**
+   * Called for each response of an endless stream, which runs until its caller disconnects. The first
+   * response records the stream as successful. After that, the stream gets another entry only if its
+   * permission is revoked.
+   */
   onStreamResponse(request: Uint8Array): void {
     if (this.#isFinished || this.#hasSentResponse) return;
     this.#recordOutcome(request, { outcome: "ok" });

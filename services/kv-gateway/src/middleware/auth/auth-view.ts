@@ -19,12 +19,18 @@ export type AccessCallback = (result: Pick<AuthSnapshot, "access"> | RequestFail
 
 /** A caller that waits for newer users and roles. */
 interface AuthStateWaiter {
-  /** The wait ends when the cache reaches this version of the users and roles. If `undefined`, only a linearizable read ends the wait. */
+  /**
+   * The wait ends when the cache reaches this version of the users and roles. If `undefined`, only a
+   * linearizable read ends the wait.
+   */
   readonly version: number | undefined;
   readonly done: () => void;
 }
 
-/** The timeout for a linearizable read of the users and roles, for requests that must also work without a quorum. It is short so that the web UI can show a lost member within two seconds. */
+/**
+ * The timeout for a linearizable read of the users and roles, for requests that must also work without a
+ * quorum. It is short so that the web UI can show a lost member within two seconds.
+ */
 const OPTIONAL_QUORUM_TIMEOUT_MS = 250;
 /**
  * If the cluster has no users, a new watch waits only this long for a linearizable read of the auth state,
@@ -102,7 +108,12 @@ export class AuthView {
     this.#read("serializable", this.requestTimeoutMs, done, { isRevisionHidden: true });
   }
 
-  /** Provides the users and roles that the gateway's home member has applied. Without a home member, it uses the leader's. This needs no ReadIndex round. The result is still fresh enough to check a caller's credentials: a change that affects logins is acknowledged only after the members have applied it (see {@link whenAllApplied}). */
+  /**
+   * Provides the users and roles that the gateway's home member has applied. Without a home member, it uses
+   * the leader's. This needs no ReadIndex round. The result is still fresh enough to check a caller's
+   * credentials: a change that affects logins is acknowledged only after the members have applied it (see
+   * {@link whenAllApplied}).
+   */
   applied(done: AccessCallback): void {
     const member = this.directory.homeMember ?? this.tracker.leader?.member;
     if (member === undefined) return this.known(done);
@@ -116,7 +127,10 @@ export class AuthView {
     });
   }
 
-  /** Waits until each member has applied all acknowledged writes. A member that needs longer than `OPTIONAL_QUORUM_TIMEOUT_MS` is skipped. */
+  /**
+   * Waits until each member has applied all acknowledged writes. A member that needs longer than
+   * `OPTIONAL_QUORUM_TIMEOUT_MS` is skipped.
+   */
   whenAllApplied(done: () => void): void {
     const members = this.directory.knownMembers;
     let pendingCount = members.length;

@@ -49,7 +49,11 @@ export class Authenticator {
     );
   }
 
-  /** Identifies the caller, using users and roles of the requested freshness. With the freshness "known", it uses the cached state and normally completes synchronously. It still reads from a member if nothing is cached yet, or if the cached state rejects the credentials. */
+  /**
+   * Identifies the caller, using users and roles of the requested freshness. With the freshness "known", it
+   * uses the cached state and normally completes synchronously. It still reads from a member if nothing is
+   * cached yet, or if the cached state rejects the credentials.
+   */
   identify(
     context: CallContext,
     freshness: Freshness,
@@ -86,13 +90,17 @@ export class Authenticator {
       user: () => this.view.access && watchPermissions.currentUser(this.view.access),
       checkNewWatch: (range) => {
         const refusalCode =
-          this.view.access === undefined ? "no-leader" : watchPermissions.checkNewWatch(this.view.access, [range]);
+          this.view.access === undefined
+            ? "no-leader"
+            : watchPermissions.checkNewWatch(this.view.access, [range]);
         observer?.watchChecked(range, refusalCode);
         return refusalCode;
       },
       checkOpenWatch: (range) => {
         const refusalCode =
-          this.view.access === undefined ? "no-leader" : watchPermissions.checkOpenWatch(this.view.access, [range]);
+          this.view.access === undefined
+            ? "no-leader"
+            : watchPermissions.checkOpenWatch(this.view.access, [range]);
         if (refusalCode !== undefined) observer?.watchChecked(range, refusalCode);
         return refusalCode;
       },

@@ -109,7 +109,8 @@ class GuardedCall implements Abandonable {
       refusal = definiteFailure("malformed", error.message);
     }
     if (refusal !== undefined) {
-      // This refusal is based on one member's applied state, which may still lack a permission that was just granted. So check again with a fresher state.
+      // This refusal is based on one member's applied state, which may still lack a permission that was just
+      // granted. So check again with a fresher state.
       if (this.#freshness === "applied") return this.#authenticate("recent");
       // A call that must work without a leader has already tried a linearizable read. Its refusal is final,
       // because another read would block while there is no quorum.

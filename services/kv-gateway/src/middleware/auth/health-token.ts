@@ -1,7 +1,11 @@
 import { createHmac, timingSafeEqual } from "node:crypto";
 import type { AuthState, User } from "@quorate/auth";
 
-/** The lifetime of a health token. A health token is a restricted token for times without a leader, when nobody can confirm that a password is still valid. It is based on the last known users. It only allows reading the members' health, and lets root start a failover. */
+/**
+ * The lifetime of a health token. A health token is a restricted token for times without a leader, when
+ * nobody can confirm that a password is still valid. It is based on the last known users. It only allows
+ * reading the members' health, and lets root start a failover.
+ */
 
 const HEALTH_TOKEN_TTL_MS = 3_600_000;
 /** The form of a health token: `health.<user name in base64url>.<expiry time>.<signature>`. */
@@ -25,7 +29,9 @@ export function userOfHealthToken(state: AuthState, token: string, now: number):
   if (expiresAt === undefined || Number(expiresAt) < now || !user?.passwordHash) return undefined;
   const givenToken = Buffer.from(token);
   const expectedToken = Buffer.from(signToken(state, user, Number(expiresAt)));
-  return givenToken.length === expectedToken.length && timingSafeEqual(givenToken, expectedToken) ? user.name : undefined;
+  return givenToken.length === expectedToken.length && timingSafeEqual(givenToken, expectedToken)
+    ? user.name
+    : undefined;
 }
 
 /**

@@ -8,7 +8,10 @@ export interface ConnectionLimitsOptions {
   readonly connectionsMax: number;
   /** The maximum number of concurrent connections from one IP address. */
   readonly addressConnectionsMax: number;
-  /** True if these limits are for the metrics addresses. Such a connection is accepted even if the process has too few file descriptors left for a client's connection. */
+  /**
+   * True if these limits are for the metrics addresses. Such a connection is accepted even if the process has
+   * too few file descriptors left for a client's connection.
+   */
   readonly isForMonitoring?: boolean;
 }
 
@@ -78,7 +81,9 @@ export class ConnectionLimits {
     const connectionCountOfAddress = this.#connectionCountByAddress.get(address) ?? 0;
     const isFull = this.#servedCount >= this.options.connectionsMax && !this.#dropOldestPending();
     const isAddressFull =
-      address !== "" && connectionCountOfAddress >= this.#connectionsPerAddressMax && !this.#dropOldestPending(address);
+      address !== "" &&
+      connectionCountOfAddress >= this.#connectionsPerAddressMax &&
+      !this.#dropOldestPending(address);
     if (isFull || isAddressFull) {
       this.limitReached(isFull ? "connections" : "address-connections");
       return this.#refuse(socket);
@@ -136,7 +141,11 @@ export class ConnectionLimits {
     return false;
   }
 
-  /** Reserves a file descriptor for a new connection. If none is free, it closes the oldest connection that hasn't sent its first bytes. That connection's descriptor is freed only a moment later, so the new connection borrows one of the descriptors that are kept for monitoring. */
+  /**
+   * Reserves a file descriptor for a new connection. If none is free, it closes the oldest connection that
+   * hasn't sent its first bytes. That connection's descriptor is freed only a moment later, so the new
+   * connection borrows one of the descriptors that are kept for monitoring.
+   */
   #reserveDescriptor(socket: Socket): boolean {
     if (FILE_DESCRIPTORS.admit(socket, this.options.isForMonitoring === true ? "monitoring" : "client"))
       return true;

@@ -58,7 +58,11 @@ export function withFirstChecks(
 }
 
 /** Wraps a stream method so that each of its requests passes the first checks. */
-export function streamWithFirstChecks(method: StreamMethod, requestTypeName: string, checks: FirstChecks): StreamMethod {
+export function streamWithFirstChecks(
+  method: StreamMethod,
+  requestTypeName: string,
+  checks: FirstChecks,
+): StreamMethod {
   const { entriesMax, onBug } = checks;
   const listFields = REQUEST_LISTS[requestTypeName];
   return (context, sink) => {

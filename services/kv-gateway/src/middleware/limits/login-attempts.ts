@@ -1,7 +1,11 @@
 import type { Clock } from "@quorate/base";
 import { RateLimit, type RateLimitOptions } from "@quorate/fair";
 
-/** The rate limit for wrong passwords, for each pair of user and IP address. At the limit, the user can still log in from other addresses. From the same address, the user can log in one second after the last wrong password. */
+/**
+ * The rate limit for wrong passwords, for each pair of user and IP address. At the limit, the user can still
+ * log in from other addresses. From the same address, the user can log in one second after the last wrong
+ * password.
+ */
 const USER_FAILURE_RATE_LIMIT: RateLimitOptions = { burst: 10, perSecond: 1 };
 /** The rate limit for wrong passwords from one address, for all users. */
 const ADDRESS_FAILURE_RATE_LIMIT: RateLimitOptions = { burst: 100, perSecond: 5 };

@@ -27,7 +27,10 @@ export interface QuotaGuardDependencies {
 export class QuotaGuard {
   readonly rates: RateQuotas;
   readonly watchers: WatcherQuotas;
-  /** The number of quota changes that this gateway has made or been notified of. `QuotaSampler` notices a change by it. */
+  /**
+   * The number of quota changes that this gateway has made or been notified of. `QuotaSampler` notices a
+   * change by it.
+   */
   changeCount = 0;
   /** The cached watcher limits by user; `undefined` after the quotas have changed. */
   #watcherLimits: Map<string, number> | undefined;

@@ -16,7 +16,11 @@ import { RoutedCall, type ReadCall } from "../../call/routed-call";
  */
 const PAUSE_MS_PER_PAGE = 150;
 
-/** This gateway's cache of the quotas that gateways enforce themselves: rate limits and watcher limits. Each periodic read of the users also returns a digest of these quotas, and the quotas are reloaded only if the digest differs. So a change that was made at another gateway is noticed as quickly as a change of users. */
+/**
+ * This gateway's cache of the quotas that gateways enforce themselves: rate limits and watcher limits. Each
+ * periodic read of the users also returns a digest of these quotas, and the quotas are reloaded only if the
+ * digest differs. So a change that was made at another gateway is noticed as quickly as a change of users.
+ */
 export class QuotaView {
   /** The quotas by key prefix. This table and `users` are replaced by new objects at each reload. */
   prefixes = new PrefixTable<QuotaDefinition>();
@@ -103,7 +107,8 @@ export class QuotaView {
   #setQuota(quota: QuotaDefinition): void {
     const { prefix, user, limits } = quota;
     const previousQuota = user === "" ? this.prefixes.get(prefix) : this.users.get(user);
-    this.#digest += liveQuotaDigest(quota) - (previousQuota === undefined ? 0 : liveQuotaDigest(previousQuota));
+    this.#digest +=
+      liveQuotaDigest(quota) - (previousQuota === undefined ? 0 : liveQuotaDigest(previousQuota));
     if (user === "" && isLiveQuota(limits)) this.prefixes.set(prefix, quota);
     else if (user === "") this.prefixes.delete(prefix);
     else if (isLiveQuota(limits)) this.users.set(user, quota);

@@ -8,7 +8,9 @@ import type { QuotaView } from "./quota-view";
 
 type RateName = "writeRate" | "requestRate";
 
-/** The bytes or requests that one gateway has admitted under one rate quota since it last published its usage. */
+/**
+ * The bytes or requests that one gateway has admitted under one rate quota since it last published its usage.
+ */
 export interface RateUse extends QuotaSubject {
   /** True if `amount` counts requests, false if it counts written bytes. */
   readonly isRequests: boolean;
@@ -81,7 +83,10 @@ export class RateQuotas {
     return costs.size > 0;
   }
 
-  /** Takes tokens for a completed write with `ignore_value`. Such a write stores the existing values again, although its request doesn't contain them. The token buckets may go negative, which delays later writes. */
+  /**
+   * Takes tokens for a completed write with `ignore_value`. Such a write stores the existing values again,
+   * although its request doesn't contain them. The token buckets may go negative, which delays later writes.
+   */
   charge(rewrittenValues: readonly RewrittenValue[], caller: Caller | undefined): void {
     const costs: TokensByBucket = new Map();
     for (const { key, bytes } of rewrittenValues) this.#addPutCosts(costs, key, bytes, caller);
@@ -127,7 +132,10 @@ export class RateQuotas {
     for (const [id, bucket] of this.#bucketsById) if (bucket.isIdle(now)) this.#bucketsById.delete(id);
   }
 
-  /** Adds the bytes that an operation writes to `costs`. The gateway can't know which branch of a transaction will run, so each bucket is charged for the branch that writes more. */
+  /**
+   * Adds the bytes that an operation writes to `costs`. The gateway can't know which branch of a transaction
+   * will run, so each bucket is charged for the branch that writes more.
+   */
   #addCosts(costs: TokensByBucket, operation: RequestOp, caller: Caller | undefined): void {
     if (operation.kind === "put") {
       const { key, value } = operation.request;
@@ -136,8 +144,10 @@ export class RateQuotas {
     if (operation.kind !== "txn") return;
     const successCosts: TokensByBucket = new Map();
     const failureCosts: TokensByBucket = new Map();
-    for (const branchOperation of operation.request.success) this.#addCosts(successCosts, branchOperation, caller);
-    for (const branchOperation of operation.request.failure) this.#addCosts(failureCosts, branchOperation, caller);
+    for (const branchOperation of operation.request.success)
+      this.#addCosts(successCosts, branchOperation, caller);
+    for (const branchOperation of operation.request.failure)
+      this.#addCosts(failureCosts, branchOperation, caller);
     for (const [bucket, cost] of successCosts)
       addCost(costs, bucket, Math.max(cost, failureCosts.get(bucket) ?? 0));
     for (const [bucket, cost] of failureCosts) if (!successCosts.has(bucket)) addCost(costs, bucket, cost);
@@ -233,7 +243,10 @@ class RateBucket {
     return this.#previousSecondUsage;
   }
 
-  /** Returns the failure for an exceeded rate. The failure reports a usage, which is the bucket's capacity plus the number of tokens by which the bucket is negative. */
+  /**
+   * Returns the failure for an exceeded rate. The failure reports a usage, which is the bucket's capacity
+   * plus the number of tokens by which the bucket is negative.
+   */
   refusal(now: number): RequestFailure {
     const { subject, name, limit } = this;
     const waitMs = this.waitMs(now);

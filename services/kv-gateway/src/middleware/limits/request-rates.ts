@@ -109,7 +109,10 @@ export class RequestRates {
   }
 }
 
-/** True for a conditional delete, as Kubernetes and locks send it. The success branch of such a transaction only deletes. Its failure branch may also read single keys. */
+/**
+ * True for a conditional delete, as Kubernetes and locks send it. The success branch of such a transaction
+ * only deletes. Its failure branch may also read single keys.
+ */
 function isConditionalDelete(txn: TxnRequest | undefined): boolean {
   if (txn === undefined || txn.success.length === 0) return false;
   return (

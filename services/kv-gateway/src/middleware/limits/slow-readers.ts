@@ -28,14 +28,18 @@ interface ReaderState {
   readonly backlog: Backlog;
   /**
    * `bytes` is the number of unsent bytes at the last check, and `sentBytes` the number of sent bytes.
-   * `stalledMs` is how long the client has read nothing. Each check adds a fixed interval to it, so a pause of this process doesn't count against the client.
+   * `stalledMs` is how long the client has read nothing. Each check adds a fixed interval to it, so a pause
+   * of this process doesn't count against the client.
    */
   bytes: number;
   sentBytes: number;
   stalledMs: number;
 }
 
-/** The interval between checks for slow readers while memory is short, or while large responses wait for memory. */
+/**
+ * The interval between checks for slow readers while memory is short, or while large responses wait for
+ * memory.
+ */
 const LOW_MEMORY_CHECK_INTERVAL_MS = 100;
 /** The interval between checks for slow readers while there is enough memory. */
 const IDLE_CHECK_INTERVAL_MS = 500;
@@ -50,7 +54,11 @@ const STALLED_BYTES_MIN = 8 * 1024;
  * second.
  */
 const SMALL_BACKLOG_BYTES = 512 * 1024;
-/** How long a client may read nothing before it is disconnected. The timeouts under `full` apply while memory is critically low. Those under `needed` apply while memory is short, or while large responses wait for memory. `small` and `large` refer to the connection's backlog of unsent bytes. */
+/**
+ * How long a client may read nothing before it is disconnected. The timeouts under `full` apply while memory
+ * is critically low. Those under `needed` apply while memory is short, or while large responses wait for
+ * memory. `small` and `large` refer to the connection's backlog of unsent bytes.
+ */
 const STALL_TIMEOUT_MS = { full: { small: 300, large: 1500 }, needed: { small: 5000, large: 3000 } };
 
 /**

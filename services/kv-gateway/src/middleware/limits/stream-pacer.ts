@@ -8,7 +8,10 @@ import type { LimitListener } from "./limit-counters";
 
 const RANGE_STREAM_METHOD_NAME = "etcdserverpb.KV/RangeStream";
 
-/** While memory is short, all large streams together may send this many `bytes` in each interval of `ms` milliseconds. */
+/**
+ * While memory is short, all large streams together may send this many `bytes` in each interval of `ms`
+ * milliseconds.
+ */
 const SEND_RATE_UNDER_PRESSURE = { bytes: 512 * 1024, ms: 10 };
 /**
  * The maximum number of `RangeStream` calls that run at once while memory is short. Each holds up to 2 MiB of
@@ -90,10 +93,13 @@ export class StreamPacer {
   #createPacedSink(sink: StreamSink, resume: () => void, onEnded: () => void): StreamSink {
     const afterSend = (bytes: number, isClientReading: boolean): boolean => {
       this.memory.recordAllocation(bytes);
-      // The client's connection is full. The stream resumes when the client reads again, so the pacing timer must not resume it.
+      // The client's connection is full. The stream resumes when the client reads again, so the pacing timer
+      // must not resume it.
       if (!isClientReading) this.#resumeCallbacks.delete(resume);
       if (!isClientReading || !this.memory.isUnderPressure) return isClientReading;
-      this.#nextIntervalTimer ??= this.clock.setTimer(SEND_RATE_UNDER_PRESSURE.ms, () => this.#nextInterval());
+      this.#nextIntervalTimer ??= this.clock.setTimer(SEND_RATE_UNDER_PRESSURE.ms, () =>
+        this.#nextInterval(),
+      );
       this.#bytesSentInInterval += bytes;
       if (this.#bytesSentInInterval <= SEND_RATE_UNDER_PRESSURE.bytes) return true;
       this.#resumeCallbacks.add(resume);

@@ -66,9 +66,15 @@ class SecondStatistics {
   constructor(readonly at: number) {}
 }
 
-/** Counts the clients' requests for each second. It needs no timer: the counts of a second are finalized when the first request or report of a later second arrives. */
+/**
+ * Counts the clients' requests for each second. It needs no timer: the counts of a second are finalized when
+ * the first request or report of a later second arrives.
+ */
 export class ActivityMeter implements CallListener {
-  /** Histograms of waiting times, in seconds. `queue` measures the time from a request's arrival until it is sent to a member. `member` measures the time from sending until the response. */
+  /**
+   * Histograms of waiting times, in seconds. `queue` measures the time from a request's arrival until it is
+   * sent to a member. `member` measures the time from sending until the response.
+   */
   readonly waits = {
     queue: new Histogram(LATENCY_BUCKETS_SECONDS),
     member: new Histogram(LATENCY_BUCKETS_SECONDS),
@@ -81,7 +87,10 @@ export class ActivityMeter implements CallListener {
   readonly #totals = { prefixes: new NamedTotals(), users: new NamedTotals(), services: new NamedTotals() };
   readonly #prefixNames: PrefixNames;
   #currentSecond = new SecondStatistics(-Infinity);
-  /** The statistics of the completed seconds, newest first. `#rankingsBySecond` and `#slowRequests` are also newest first. */
+  /**
+   * The statistics of the completed seconds, newest first. `#rankingsBySecond` and `#slowRequests` are also
+   * newest first.
+   */
   #completedSeconds: Timestamped<Second>[] = [];
   #rankingsBySecond: Timestamped<{ total: Load; rankings: Record<Ranking, NamedLoad[]> }>[] = [];
   #slowRequests: Timestamped<SlowRequest>[] = [];
@@ -126,7 +135,8 @@ export class ActivityMeter implements CallListener {
     if (outcome?.kind !== "ok") secondStatistics.failed += 1;
     if (latencyMs > secondStatistics.longestMs) {
       secondStatistics.longestMs = latencyMs;
-      if (latencyMs >= SLOW_REQUEST_MS) secondStatistics.slowest = { ...describeSlowRequest(call, now), at: secondStatistics.at };
+      if (latencyMs >= SLOW_REQUEST_MS)
+        secondStatistics.slowest = { ...describeSlowRequest(call, now), at: secondStatistics.at };
     }
     if (call.kind === "txn")
       (call.isWrite ? this.transactions.Txn : this.transactions.ReadonlyTxn).observe(

@@ -14,7 +14,10 @@ import { RequestDurations, requestTypeOf } from "./request-durations";
 const GRPC_METRIC_NAMES = { prefix: "grpc_server", codeLabel: "grpc_code", showsAllCodes: true };
 const NATS_METRIC_NAMES = { prefix: "quorate_nats", codeLabel: "code", showsAllCodes: false };
 
-/** Holds a gateway's meters, one for each method. A meter counts and times calls. HTTP/JSON calls count as gRPC calls, because etcd's JSON gateway makes gRPC calls. */
+/**
+ * Holds a gateway's meters, one for each method. A meter counts and times calls. HTTP/JSON calls count as
+ * gRPC calls, because etcd's JSON gateway makes gRPC calls.
+ */
 export class CallMeters {
   readonly #metersByRpc = new Map<string, CallMeter>();
   readonly #durationsByRequestType = new Map<string, RequestDurations>();
@@ -113,7 +116,10 @@ export interface CallMetricNames {
 export interface CallMeterDependencies {
   readonly registry: MetricRegistry;
   readonly clock: Clock;
-  /** Returns this method's histograms in etcd's request duration metric. It is set only if etcd times this method. The meter calls it once. */
+  /**
+   * Returns this method's histograms in etcd's request duration metric. It is set only if etcd times this
+   * method. The meter calls it once.
+   */
   readonly durations?: () => RequestDurations;
 }
 

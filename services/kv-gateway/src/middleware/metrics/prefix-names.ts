@@ -10,7 +10,10 @@ export const NO_NAME = "(none)";
  * prefix `/registry/pods/`.
  */
 export class PrefixNames {
-  /** The prefix of the previous key. Its text is cached in `#lastPrefixName`, because comparing the bytes is cheaper than building a new string. */
+  /**
+   * The prefix of the previous key. Its text is cached in `#lastPrefixName`, because comparing the bytes is
+   * cheaper than building a new string.
+   */
   #lastPrefixBytes = EMPTY_BYTES;
   #lastPrefixName = NO_NAME;
 

@@ -2,7 +2,10 @@ import { AGGREGATION_PERIOD_MS, type EventRecord } from "@quorate/inspection";
 import { quotaLimitText } from "@quorate/protocol";
 import type { RequestFailure } from "../../call/request-failure";
 
-/** The maximum number of quotas whose refusals are counted separately in one aggregation period of the event timeline. Refusals by further quotas are counted together. */
+/**
+ * The maximum number of quotas whose refusals are counted separately in one aggregation period of the event
+ * timeline. Refusals by further quotas are counted together.
+ */
 export const SUMMED_QUOTAS_MAX = 10;
 const OTHER_QUOTAS_REASON = "other quotas are exceeded";
 
@@ -17,7 +20,10 @@ interface RefusalSum {
   reportedCount: number;
 }
 
-/** Counts the refused requests for the cluster's event timeline. There is one count for each quota and each period of `AGGREGATION_PERIOD_MS`. */
+/**
+ * Counts the refused requests for the cluster's event timeline. There is one count for each quota and each
+ * period of `AGGREGATION_PERIOD_MS`.
+ */
 export class RefusalSums {
   #currentPeriodNumber = 0;
   #sumsByReason = new Map<string, RefusalSum>();
@@ -46,9 +52,11 @@ export class RefusalSums {
   }
 
   /**
-   * Returns a timeline event for each refusal count that has grown since it was last reported. The same events are returned again until `markReported` is called.
+   * Returns a timeline event for each refusal count that has grown since it was last reported. The same
+   * events are returned again until `markReported` is called.
    *
-   * @param counterId The key under which an event holds this gateway's count, beside the counts of other gateways. It differs between gateways and between restarts.
+   * @param counterId The key under which an event holds this gateway's count, beside the counts of other
+   *   gateways. It differs between gateways and between restarts.
    */
   unreported(counterId: string): { readonly events: EventRecord[]; readonly markReported: () => void } {
     const changedSums = [...this.#previousSums, ...this.#sumsByReason]

@@ -1,7 +1,11 @@
 import { DISK_BUCKETS_SECONDS, Histogram } from "@quorate/base";
 import type { MetricRegistry } from "@quorate/telemetry";
 
-/** Maps a method name to etcd's request type in the duration metric. Txn is not listed, because the method name doesn't tell whether a transaction is read-only, which decides its type. `ActivityMeter` times transactions instead. */
+/**
+ * Maps a method name to etcd's request type in the duration metric. Txn is not listed, because the method
+ * name doesn't tell whether a transaction is read-only, which decides its type. `ActivityMeter` times
+ * transactions instead.
+ */
 const REQUEST_TYPES = new Map([
   ...["Range", "Put", "DeleteRange", "LeaseGrant", "LeaseRevoke", "Alarm"].map(sameNameEntry),
   ...["Authenticate", "AuthEnable", "AuthDisable", "AuthStatus"].map(sameNameEntry),

@@ -33,7 +33,8 @@ export class Tally {
 
   #insert(name: string): MutableLoad {
     if (this.#loadsByName.size >= TRACKED_NAMES_MAX)
-      for (const leastBusy of this.sorted().slice(TRACKED_NAMES_MAX / 2)) this.#loadsByName.delete(leastBusy.name);
+      for (const leastBusy of this.sorted().slice(TRACKED_NAMES_MAX / 2))
+        this.#loadsByName.delete(leastBusy.name);
     const load = { name, requests: 0, writes: 0, failedWrites: 0, bytes: 0 };
     this.#loadsByName.set(name, load);
     return load;

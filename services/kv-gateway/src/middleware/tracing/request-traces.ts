@@ -39,7 +39,11 @@ export class RequestTraces {
     };
   }
 
-  /** Wraps the batch method with tracing. That method carries several calls in one request, and each call normally gets its own span when it runs. If the whole batch is refused, the calls never run, so this wrapper creates their spans. */
+  /**
+   * Wraps the batch method with tracing. That method carries several calls in one request, and each call
+   * normally gets its own span when it runs. If the whole batch is refused, the calls never run, so this
+   * wrapper creates their spans.
+   */
   batch(method: ApiMethod): ApiMethod {
     if (!this.tracer.enabled) return method;
     return (request, context, done) =>

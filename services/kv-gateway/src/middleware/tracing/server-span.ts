@@ -34,7 +34,11 @@ export interface TracedOperation {
  */
 const TOO_COSTLY_TO_DECODE: ReadonlySet<FailureCode> = new Set(["too-many-operations", "message-too-large"]);
 
-/** The span of one sampled request. Its attributes follow OpenTelemetry's conventions for RPC and databases. The span records only the code of a failure, because the failure's text may quote a key or a value. No method of this class throws. */
+/**
+ * The span of one sampled request. Its attributes follow OpenTelemetry's conventions for RPC and databases.
+ * The span records only the code of a failure, because the failure's text may quote a key or a value. No
+ * method of this class throws.
+ */
 export class ServerSpan implements CallTrace {
   readonly context: TraceContext;
   readonly name: string;

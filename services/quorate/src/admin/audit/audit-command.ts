@@ -56,20 +56,28 @@ export function auditCommand(): Command {
           "Client addresses don't serve audit logs. Give --nats-url, or --file on a member's machine.",
         );
       const query = toQuery(flags, Date.now());
-      const { entries, grants: grantsByLeaseId, warnings } = await withAuditSource(flags, (source) =>
-        findEntries(query, source),
-      );
+      const {
+        entries,
+        grants: grantsByLeaseId,
+        warnings,
+      } = await withAuditSource(flags, (source) => findEntries(query, source));
       const isJson = flags.json === true || flags.writeOut === "json";
-      const lines = entries.map((entry) => (isJson ? JSON.stringify(entry) : entryLine(entry, grantsByLeaseId)));
+      const lines = entries.map((entry) =>
+        isJson ? JSON.stringify(entry) : entryLine(entry, grantsByLeaseId),
+      );
       for (const line of lines) process.stdout.write(textLine(line));
       if (entries.length === 0 && !isJson) process.stderr.write("No entry fits.\n");
       for (const warning of new Set(warnings)) process.stderr.write(textLine(`warning: ${warning}.`));
     });
 }
 
-async function withAuditSource<T>(flags: AuditFlags, action: (source: AuditSource) => Promise<T>): Promise<T> {
+async function withAuditSource<T>(
+  flags: AuditFlags,
+  action: (source: AuditSource) => Promise<T>,
+): Promise<T> {
   if (flags.file !== undefined) return await action(fileSource(flags.file.map((path) => resolve(path))));
-  // In this command, --user and --key filter the audit entries, so they must not be passed on as login flags. The command logs in to the broker with the administrator's secret instead.
+  // In this command, --user and --key filter the audit entries, so they must not be passed on as login flags.
+  // The command logs in to the broker with the administrator's secret instead.
   const { user: _user, key: _key, ...connectionFlags } = flags;
   await using connection = await BrokerConnection.open(connectionFlags);
   const { transport, subjects, denied } = connection;
@@ -82,7 +90,10 @@ async function withAuditSource<T>(flags: AuditFlags, action: (source: AuditSourc
  *
  * @throws {CommandError} A flag is invalid.
  */
-function toQuery({ key, prefix, user, operation, denied, since, limit }: AuditFlags, now: number): AuditQuery {
+function toQuery(
+  { key, prefix, user, operation, denied, since, limit }: AuditFlags,
+  now: number,
+): AuditQuery {
   return {
     ...(key !== undefined && { key: keyText(key) }),
     ...(prefix !== undefined && { prefix: keyText(prefix) }),

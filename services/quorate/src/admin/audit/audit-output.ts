@@ -32,7 +32,10 @@ export function entryLine(entry: AuditEntry, grantsByLeaseId: ReadonlyMap<string
   return parts.filter((part) => part !== "").join("  ");
 }
 
-/** Describes who made the audited request. A lease expiry has no caller, so the text names the client that requested the lease instead. */
+/**
+ * Describes who made the audited request. A lease expiry has no caller, so the text names the client that
+ * requested the lease instead.
+ */
 function callerText(entry: AuditEntry, grantsByLeaseId: ReadonlyMap<string, AuditEntry>): string {
   if (entry.operation === "LeaseExpired") {
     const grant = grantsByLeaseId.get(entry.lease ?? "");

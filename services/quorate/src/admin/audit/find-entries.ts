@@ -38,7 +38,10 @@ export async function findEntries(query: AuditQuery, source: AuditSource): Promi
   const expiredLeaseGrants = (leaseSearchResult?.entries ?? []).filter(
     ({ operation, lease }) => operation === "LeaseGrant" && expiredLeases.has(lease ?? ""),
   );
-  return toResult([...entries, ...expiredLeaseGrants], query, [...keySearchResult.warnings, ...(leaseSearchResult?.warnings ?? [])]);
+  return toResult([...entries, ...expiredLeaseGrants], query, [
+    ...keySearchResult.warnings,
+    ...(leaseSearchResult?.warnings ?? []),
+  ]);
 }
 
 function toResult(

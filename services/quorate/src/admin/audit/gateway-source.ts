@@ -127,7 +127,8 @@ class GatewaySearch {
   }
 
   #endIfComplete(): void {
-    if (!this.#hasAnnouncePhaseEnded || [...this.#searchingGateways.values()].some(({ isDone }) => !isDone)) return;
+    if (!this.#hasAnnouncePhaseEnded || [...this.#searchingGateways.values()].some(({ isDone }) => !isDone))
+      return;
     this.#timeoutTimer.cancel();
     this.#resultResolvers.resolve({ entries: this.#entries, warnings: this.#warnings });
   }

@@ -47,7 +47,10 @@ export function findLeaseDeletions(
 class LeaseAttachments {
   readonly #leaseByKey = new Map<string, string>();
   readonly #keysByLease = new Map<string, Set<string>>();
-  /** All keys in byte order, so that a range deletion visits only the keys in its range. `key` is the text from the audit log, and `start` has the key's bytes as a binary string, for comparisons. */
+  /**
+   * All keys in byte order, so that a range deletion visits only the keys in its range. `key` is the text
+   * from the audit log, and `start` has the key's bytes as a binary string, for comparisons.
+   */
   readonly #sortedKeys: readonly { readonly key: string; readonly start: string }[];
   /**
    * One flag for each of `#sortedKeys`: 1 if the key is attached to a lease now. Flags are cheaper than a

@@ -6,7 +6,10 @@ import { resolveClusterAddress } from "../../connection/cluster-resolver";
 
 const MEMBER_METRICS_VARIABLE = "QUORATE_LISTEN_METRICS_URLS";
 
-/** Builds `quorate backup agent`, which runs a backup agent in this process. The agent parses its options itself. */
+/**
+ * Builds `quorate backup agent`, which runs a backup agent in this process. The agent parses its options
+ * itself.
+ */
 export function agentCommand(): Command {
   return new Command("agent")
     .description("back up the cluster on a schedule, until Ctrl-C (quorate backup agent --help)")

@@ -42,15 +42,19 @@ function listCommand(): Command {
           }),
         );
         const missingBackupProblem = findMissingBackup(targetContents, rememberedBackups);
-        if (missingBackupProblem !== undefined) process.stderr.write(textLine(`${missingBackupProblem.why}.`));
+        if (missingBackupProblem !== undefined)
+          process.stderr.write(textLine(`${missingBackupProblem.why}.`));
         const { histories, problems } = targetContents;
         for (const { error } of problems) process.stderr.write(textLine(error.message));
         for (const warning of histories.flatMap(({ ownBackups }) => clockJumpWarnings(ownBackups)))
           process.stderr.write(textLine(warning));
         process.stdout.write(renderBackups(targetContents, Date.now(), isJson));
         if (histories.length > 1 && !isJson) process.stderr.write(`${historyTable(histories)}\n`);
-        // The error "backup-unreadable" alone doesn't make the command fail, if the backup is listed. Such a backup may still be intact: this user may just lack permission to read its data, or the data may be archived.
-        const isListed = (id: string): boolean => targetContents.manifests.some((manifest) => manifest.id === id);
+        // The error "backup-unreadable" alone doesn't make the command fail, if the backup is listed. Such a
+        // backup may still be intact: this user may just lack permission to read its data, or the data may be
+        // archived.
+        const isListed = (id: string): boolean =>
+          targetContents.manifests.some((manifest) => manifest.id === id);
         if (
           missingBackupProblem !== undefined ||
           problems.some(({ id, error }) => error.code !== "backup-unreadable" || !isListed(id))

@@ -15,7 +15,10 @@ import { withDiscoveredLogin } from "../../connection/connection";
 import { BrokerDenialGuard } from "../../connection/broker-denial-guard";
 import { brokerError } from "../../connection/unreachable-broker";
 
-/** The longest wait for the next progress message of a running backup. The wait is long because hashing a large store takes minutes. */
+/**
+ * The longest wait for the next progress message of a running backup. The wait is long because hashing a
+ * large store takes minutes.
+ */
 const PROGRESS_TIMEOUT_MS = 330_000;
 
 /** The backup that `quorate backup now` requests. */
@@ -70,7 +73,14 @@ export class BrokerConnection implements AsyncDisposable {
           { clock: systemClock },
         );
         const inbox = `${inboxPrefix}.${randomBytes(8).toString("hex")}.r.0`;
-        return new BrokerConnection(transport, cluster, denialGuard, new Subjects(clusterName), inbox, timeoutMs);
+        return new BrokerConnection(
+          transport,
+          cluster,
+          denialGuard,
+          new Subjects(clusterName),
+          inbox,
+          timeoutMs,
+        );
       });
     } catch (cause) {
       throw brokerError(address, cause);

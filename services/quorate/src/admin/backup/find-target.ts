@@ -20,9 +20,11 @@ export interface FoundTarget extends BackupAccess {
 }
 
 /**
- * Finds where the selected cluster stores its backups. Asks the active backup agent first, and falls back to the settings that `quorate init` installed.
+ * Finds where the selected cluster stores its backups. Asks the active backup agent first, and falls back to
+ * the settings that `quorate init` installed.
  *
- * If root runs the command on a member's machine, the process switches to the member's OS user. The caller then opens the backup files as that user.
+ * If root runs the command on a member's machine, the process switches to the member's OS user. The caller
+ * then opens the backup files as that user.
  *
  * @throws {CommandError} No agent responds, and no backup target is configured.
  */
@@ -76,7 +78,11 @@ async function queryAgentTarget(flags: ConnectionFlags): Promise<FoundTarget> {
   return { ...accessOfAgent(status, findInstallation(flags)?.backups), cluster: connection.cluster, status };
 }
 
-/** Returns the address, key file and S3 credentials for opening the backup agent's target from this machine. The agent reports the paths that these files have on its own machine. If such a file doesn't exist on this machine, the file that `quorate init` installed is used instead. */
+/**
+ * Returns the address, key file and S3 credentials for opening the backup agent's target from this machine.
+ * The agent reports the paths that these files have on its own machine. If such a file doesn't exist on this
+ * machine, the file that `quorate init` installed is used instead.
+ */
 export function accessOfAgent(status: AgentStatus, installedAccess: BackupAccess | undefined): BackupAccess {
   const { encryptionKeyFile: keyFile, s3Files, last } = status;
   const existsLocally = (path: string | undefined): boolean => path !== undefined && existsSync(path);

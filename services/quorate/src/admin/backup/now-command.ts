@@ -77,7 +77,8 @@ export function nowCommand(): Command {
                 onProgress,
               );
         const backupOutcome = await pendingBackup.finally(() => progressBar.end());
-        if (backupOutcome.kind === "failed") throw new CommandError(`The backup failed: ${backupOutcome.reason}.`);
+        if (backupOutcome.kind === "failed")
+          throw new CommandError(`The backup failed: ${backupOutcome.reason}.`);
         if ("hasLeader" in backupOutcome) {
           const storedStateText =
             backupOutcome.kind === "made"
@@ -136,7 +137,8 @@ async function backUpInProcess(
   const abortController = new AbortController();
   const abortBackup = (): void => {
     abortController.abort();
-    // Close the blob store after a timeout, so that a hanging store doesn't delay the exit. Blobs that are left behind don't count as a backup, and are garbage-collected later.
+    // Close the blob store after a timeout, so that a hanging store doesn't delay the exit. Blobs that are
+    // left behind don't count as a backup, and are garbage-collected later.
     setTimeout(() => void store[Symbol.asyncDispose](), CLEANUP_TIMEOUT_MS).unref();
   };
   process.once("SIGINT", abortBackup);

@@ -32,7 +32,10 @@ interface PruneFlags extends StoreFlags, Partial<Record<`keep${Capitalize<keyof 
   readonly yes?: boolean;
 }
 
-/** Builds `quorate backup prune`, which removes backups that no backup agent removes by itself. The command only deletes, so it also works if the backup target is full. */
+/**
+ * Builds `quorate backup prune`, which removes backups that no backup agent removes by itself. The command
+ * only deletes, so it also works if the backup target is full.
+ */
 export function pruneCommand(): Command {
   const command = storeCommand("prune")
     .description("remove the backups of other histories, or old backups; shows its plan first")
@@ -144,7 +147,9 @@ function chooseHistoryForRetention(
   { history }: PruneFlags,
 ): History<Manifest> {
   if (history !== undefined) return requireHistory(remainingHistories, history);
-  const [currentHistory, ...otherCurrentHistories] = remainingHistories.filter(({ isReplaced }) => !isReplaced);
+  const [currentHistory, ...otherCurrentHistories] = remainingHistories.filter(
+    ({ isReplaced }) => !isReplaced,
+  );
   if (currentHistory !== undefined && otherCurrentHistories.length === 0) return currentHistory;
   throw usageError("--keep-* applies to one history. Choose one of those above with --history.");
 }
@@ -176,7 +181,9 @@ function parseRetentionPolicy(flags: PruneFlags): RetentionPolicy | undefined {
     if (!/^\d{1,9}$/.test(text)) throw usageError(`--keep-${name} needs a whole number, not "${text}"`);
     return [[name, Number(text)] as const];
   });
-  return givenKeepCounts.length === 0 ? undefined : { ...RETENTION_DEFAULT, ...Object.fromEntries(givenKeepCounts) };
+  return givenKeepCounts.length === 0
+    ? undefined
+    : { ...RETENTION_DEFAULT, ...Object.fromEntries(givenKeepCounts) };
 }
 
 function planText({ histories }: TargetContents, backupsToRemove: readonly Manifest[]): string {

@@ -39,7 +39,8 @@ export async function reportVerification(
   if (flags.from !== undefined && !hasExplicitCluster(flags)) return void (await verification);
   // Errors in reporting the outcome are ignored: backups are often verified while the cluster is down.
   await verification.then(
-    // The handler below sets an exit code if the report fails, to force the process to exit. Otherwise it could hang, because the `nats` package never closes its socket to a hanging broker.
+    // The handler below sets an exit code if the report fails, to force the process to exit. Otherwise it
+    // could hang, because the `nats` package never closes its socket to a hanging broker.
     (verifiedBackup) => recordOutcome(true, [verifiedBackup]).catch(() => void (process.exitCode = 0)),
     async (error: unknown) => {
       await recordFailure(error).catch(() => undefined);
@@ -55,6 +56,8 @@ export async function reportVerification(
 async function isClusterStopped(flags: StoreFlags): Promise<boolean> {
   const { servers } = await resolveClusterAddress(flags, "backup");
   const probeOptions = { timeoutMs: PORT_PROBE_TIMEOUT_MS, signal: new AbortController().signal };
-  const probes = await Promise.allSettled(servers.split(",").map((url) => readBrokerFirstLine(url, probeOptions)));
+  const probes = await Promise.allSettled(
+    servers.split(",").map((url) => readBrokerFirstLine(url, probeOptions)),
+  );
   return probes.every((probe) => probe.status === "rejected" && hasErrorCode(probe.reason, ["ECONNREFUSED"]));
 }

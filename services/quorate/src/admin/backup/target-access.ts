@@ -56,7 +56,8 @@ export async function withRepository<T>(
 ): Promise<T> {
   const discoveredTarget = flags.from === undefined ? await findTargetOrSuggestFrom(flags) : undefined;
   const { from = discoveredTarget!.target, encryptionKeyFile = discoveredTarget?.encryptionKeyFile } = flags;
-  const encryptionKey = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
+  const encryptionKey =
+    encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
   using _s3Settings = await useS3Settings(from, discoveredTarget?.s3Files);
   if (discoveredTarget !== undefined && isAbsolute(from) && !existsSync(from))
     throw new CommandError(
@@ -65,7 +66,9 @@ export async function withRepository<T>(
   await using store = await openBlobStore(from, { warn: printWarning });
   const cluster = discoveredTarget?.cluster ?? (await resolveClusterName(store, flags));
   const repository = new BackupRepository({ cluster, key: encryptionKey }, { store });
-  // With --from, a running cluster is asked about its backups only if the flags or `admin/env.sh` (from `quorate init`) name that cluster. A broker that happens to run on this machine may belong to another cluster.
+  // With --from, a running cluster is asked about its backups only if the flags or `admin/env.sh` (from
+  // `quorate init`) name that cluster. A broker that happens to run on this machine may belong to another
+  // cluster.
   const isClusterNamed = flags.dataDir !== undefined || findInstallation(flags) !== undefined;
   const agentTarget = discoveredTarget ?? (isClusterNamed ? await activeAgentTarget(flags) : undefined);
   const rememberedBackups = await findRememberedBackups(
@@ -74,7 +77,8 @@ export async function withRepository<T>(
     agentTarget,
   );
   const ownBackups = filterByCluster(rememberedBackups, cluster);
-  // Take the id of the cluster's backup history only from a running agent. The id that a stopped member has recorded may be outdated. Only the records of a running agent have `createdAt`.
+  // Take the id of the cluster's backup history only from a running agent. The id that a stopped member has
+  // recorded may be outdated. Only the records of a running agent have `createdAt`.
   const reportedByAgent = ownBackups.find(({ createdAt }) => createdAt !== undefined);
   const historyId = discoveredTarget?.status?.histories?.own ?? reportedByAgent?.history;
   return await action(repository, { remembered: ownBackups, history: historyId });

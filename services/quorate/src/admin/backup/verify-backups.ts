@@ -65,7 +65,8 @@ export async function verify(
   });
   for (const backup of all ? [] : point.chain) process.stdout.write(intactLine(backup));
   process.stdout.write(textLine(`Revision ${point.revision} can be restored.`));
-  // The error "backup-key" is no corruption. Such a backup is encrypted with a key that is no longer in use, and is kept on purpose.
+  // The error "backup-key" is no corruption. Such a backup is encrypted with a key that is no longer in use,
+  // and is kept on purpose.
   const corruptionProblems = restorePoint.problems().filter(({ error }) => error.code !== "backup-key");
   if (id === undefined && corruptionProblems.length > 0)
     throw unusableBackupsError(corruptionProblems.length);
@@ -118,7 +119,8 @@ async function verifyAllChecksums(repository: BackupRepository): Promise<void> {
         );
       } else process.stdout.write(intactLine(manifest));
     } catch (error) {
-      // The backup is gone because the backup agent has just merged it into another backup. The agent checked both during the merge, so it can be skipped.
+      // The backup is gone because the backup agent has just merged it into another backup. The agent checked
+      // both during the merge, so it can be skipped.
       if (error instanceof BackupRemovedError) continue;
       if (!isExpectedBackupError(error)) throw error;
       unusableBackups.add(manifest);

@@ -49,10 +49,16 @@ export function importingAccounts({ account, importers, anyClient }: AccountFlag
   if (anyClient === true) throw usageError("--any-client is for brokers without accounts.");
   const importingUsers = (importers?.split(",") ?? []).map((entry) => {
     const [, accountName = "", user = ""] = /^([^=]*)=([^\s:]{1,64})$/.exec(entry) ?? [];
-    if (!ACCOUNT_NAME_PATTERN.test(accountName)) throw usageError(`--importers "${entry}" is not ACCOUNT=USER.`);
+    if (!ACCOUNT_NAME_PATTERN.test(accountName))
+      throw usageError(`--importers "${entry}" is not ACCOUNT=USER.`);
     if (accountName === account)
-      throw usageError(`--importers: ${accountName} is the cluster's own account. Its applications are --clients.`);
-    return { name: accountName, login: USER_NKEY_PATTERN.test(user) ? inboxTokenForKey(user) : inboxTokenForUser(user) };
+      throw usageError(
+        `--importers: ${accountName} is the cluster's own account. Its applications are --clients.`,
+      );
+    return {
+      name: accountName,
+      login: USER_NKEY_PATTERN.test(user) ? inboxTokenForKey(user) : inboxTokenForUser(user),
+    };
   });
   return [...Map.groupBy(importingUsers, ({ name }) => name)].map(([name, accountUsers]) => ({
     name,

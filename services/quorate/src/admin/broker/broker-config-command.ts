@@ -55,7 +55,10 @@ interface BrokerConfigFlags extends Partial<Record<UserKind["flag"], string>>, A
   readonly events?: string;
   readonly operatorMode?: boolean;
   readonly ownOperator?: boolean;
-  /** If true, members with `--nats-clients` accept the administrators as well as the applications. Only `quorate init` sets this. */
+  /**
+   * If true, members with `--nats-clients` accept the administrators as well as the applications. Only
+   * `quorate init` sets this.
+   */
   readonly admitsAdmins?: boolean;
 }
 
@@ -124,7 +127,11 @@ export function brokerConfigCommand(): Command {
     .option("--gateways <names>", "kv-gateways: NAME,NAME", parseRepeatedListFlag)
     .option("--fanouts <names>", "watch-fanouts", parseRepeatedListFlag)
     .option("--clients <names>", "applications", parseRepeatedListFlag)
-    .option("--admins <names>", "operators: they may change members and alarms as well", parseRepeatedListFlag)
+    .option(
+      "--admins <names>",
+      "operators: they may change members and alarms as well",
+      parseRepeatedListFlag,
+    )
     .option("--backups <names>", "backup agents", parseRepeatedListFlag)
     .option("--any-client", "accept clients without credentials as applications")
     .option("--account <name>", "write the users for this account of the brokers")
@@ -170,14 +177,18 @@ export function writeBrokerConfig(flags: BrokerConfigFlags, warn: (line: string)
   const applications = logins.filter(isApplication);
   const previousRunRights = readWrittenRights(outDir, flags.account);
   const previousEventPrefixesOf =
-    flags.events === undefined ? prefixesOfLastRun(previousRunRights, credentialsDir, applications) : undefined;
+    flags.events === undefined
+      ? prefixesOfLastRun(previousRunRights, credentialsDir, applications)
+      : undefined;
   const eventReceiverNames = [...applications.map(nameWithoutKind), ...accounts.map(({ name }) => name)];
   const eventPrefixesOf =
     previousEventPrefixesOf ??
     parseEventsFlag(flags.events === "all" ? undefined : flags.events, eventReceiverNames);
   const eventPrefixBytesOf = (name: string): Uint8Array[] | undefined =>
     eventPrefixesOf(name)?.map(eventPrefixBytes);
-  // Whether an earlier run has probably created a secret for this user. That is so if the last run's files list the user. If those files are missing, an existing credentials directory is the only sign of an earlier run. Users of `nsc` are excluded, because `nsc` stores their keys itself.
+  // Whether an earlier run has probably created a secret for this user. That is so if the last run's files
+  // list the user. If those files are missing, an existing credentials directory is the only sign of an
+  // earlier run. Users of `nsc` are excluded, because `nsc` stores their keys itself.
   const mayHaveSecret = (name: string): boolean =>
     operator?.kind !== "nsc" && (previousRunRights?.has(name) ?? existsSync(credentialsDir));
   const secretPath = (name: string): string =>
@@ -221,7 +232,9 @@ export function writeBrokerConfig(flags: BrokerConfigFlags, warn: (line: string)
     warn("Kept --events of the last run. --events all lets everybody hear all changes.");
   const newRights = readWrittenRights(outDir, flags.account)!;
   const usersWithNewSecret =
-    previousRunRights === undefined ? [] : replacedSecrets(previousRunRights, newRights).map(({ principal }) => principal);
+    previousRunRights === undefined
+      ? []
+      : replacedSecrets(previousRunRights, newRights).map(({ principal }) => principal);
   for (const user of new Set([...usersWithMissingSecret, ...usersWithNewSecret]))
     warn(
       `New secret for ${user}. Copy ${secretPath(user)} to its process before you reload the brokers, because the old one stops working then.`,
@@ -264,7 +277,11 @@ export function writeBrokerConfig(flags: BrokerConfigFlags, warn: (line: string)
   ].join("\n");
 }
 
-/** Returns the NATS operator, or `undefined` outside operator mode. If an earlier run created an operator, that operator is used even without `--own-operator`. Otherwise a run without the flag could report a user as removed, while the user's JWT stayed valid. */
+/**
+ * Returns the NATS operator, or `undefined` outside operator mode. If an earlier run created an operator,
+ * that operator is used even without `--own-operator`. Otherwise a run without the flag could report a user
+ * as removed, while the user's JWT stayed valid.
+ */
 function chooseOperator(
   { operatorMode, ownOperator, account, importers }: BrokerConfigFlags,
   outDir: string,
@@ -442,7 +459,9 @@ export function plannedLogins(flags: Partial<BrokerConfigFlags>): PlannedLogin[]
       // The user name starts with the kind of process, because a raft-node and a gateway may both be called
       // n1.
       const login = { name: `${flag.slice(0, -1)}-${name}`, roles };
-      return memberId === "" ? login : { ...login, member: memberId === "*" ? memberId : hexId(parseHexId(memberId)) };
+      return memberId === ""
+        ? login
+        : { ...login, member: memberId === "*" ? memberId : hexId(parseHexId(memberId)) };
     });
   });
   if (logins.length === 0)

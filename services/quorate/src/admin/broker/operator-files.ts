@@ -66,7 +66,9 @@ export function nscScript(cluster: ClusterName, account: string, users: JwtUsers
   });
   const lineBytes = controlLineBytes(users);
   const controlLineAdvice =
-    lineBytes > DEFAULT_MAX_CONTROL_LINE_BYTES ? `. Set max_control_line: ${lineBytes} or more on every broker` : "";
+    lineBytes > DEFAULT_MAX_CONTROL_LINE_BYTES
+      ? `. Set max_control_line: ${lineBytes} or more on every broker`
+      : "";
   const userFlags = `--account ${account} --name "${cluster}-$name"`;
   return {
     name: "nsc-users.sh",

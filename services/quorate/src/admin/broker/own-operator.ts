@@ -25,7 +25,14 @@ const KEYS_DIRECTORY = "operator-keys";
 const JWT_VERSION = 2;
 /** The JWT limits that mean "unlimited". A missing limit would mean zero. */
 const UNLIMITED_JWT_LIMITS = { subs: -1, data: -1, payload: -1 };
-const ACCOUNT_LIMITS = { ...UNLIMITED_JWT_LIMITS, imports: -1, exports: -1, conn: -1, leaf: -1, wildcards: true };
+const ACCOUNT_LIMITS = {
+  ...UNLIMITED_JWT_LIMITS,
+  imports: -1,
+  exports: -1,
+  conn: -1,
+  leaf: -1,
+  wildcards: true,
+};
 
 export function hasOwnOperator(outDir: string): boolean {
   return existsSync(join(outDir, KEYS_DIRECTORY));
@@ -63,7 +70,8 @@ export function signUsers(
       ...UNLIMITED_JWT_LIMITS,
     };
     const existingClaims = existingClaimsByUser.get(name);
-    if (existingClaims !== undefined && isDeepStrictEqual(existingClaims.nats, natsClaims)) return existingClaims.iss;
+    if (existingClaims !== undefined && isDeepStrictEqual(existingClaims.nats, natsClaims))
+      return existingClaims.iss;
     const signingSeed = newNkeySeed("Account");
     const userSeed = newNkeySeed("User");
     const jwt = signNatsJwt(signingSeed, {

@@ -49,15 +49,21 @@ function readJwtRights(path: string): Rights {
 
 function parseRights(text: string, ownAccount: string | undefined): Rights {
   const rights = new Map<string, string[]>();
-  const addRight = (principal: string, right: string): void => void rights.getOrInsert(principal, []).push(right);
+  const addRight = (principal: string, right: string): void =>
+    void rights.getOrInsert(principal, []).push(right);
   for (const [, user, permissionsBlock] of text.matchAll(/^ {4}# (.+?): .*\n([^]*?)^ {4}\}/gm))
-    for (const [, operation, subjectList] of permissionsBlock!.matchAll(/(publish|subscribe) \{\s+allow: \[([^\]]*)/g))
+    for (const [, operation, subjectList] of permissionsBlock!.matchAll(
+      /(publish|subscribe) \{\s+allow: \[([^\]]*)/g,
+    ))
       for (const [, subject] of subjectList!.matchAll(/"(.*)"/g)) addRight(user!, `${operation} ${subject}`);
   for (const [, subject, accountList] of text.matchAll(/stream: "(.*)", accounts: \[(.*)\]/g))
-    for (const [, importingAccount] of accountList!.matchAll(/"(.*?)"/g)) addRight(`account-${importingAccount}`, `subscribe ${subject}`);
+    for (const [, importingAccount] of accountList!.matchAll(/"(.*?)"/g))
+      addRight(`account-${importingAccount}`, `subscribe ${subject}`);
   for (const [, exportingAccount, subject] of text.matchAll(/account: "(.*)", subject: "(.*)"/g))
     addRight(`account-${exportingAccount}`, `publish ${subject}`);
-  for (const [, exportingAccount, importingAccount, subject] of text.matchAll(/^([\w-]+) ([\w-]+) (\S+\.\S+)$/gm)) {
+  for (const [, exportingAccount, importingAccount, subject] of text.matchAll(
+    /^([\w-]+) ([\w-]+) (\S+\.\S+)$/gm,
+  )) {
     if (importingAccount === ownAccount) addRight(`account-${exportingAccount}`, `publish ${subject}`);
     else addRight(`account-${importingAccount}`, `subscribe ${subject}`);
   }
@@ -71,7 +77,8 @@ function parseRights(text: string, ownAccount: string | undefined): Rights {
 export function eventPrefixesByName(rights: Rights | undefined): Map<string, string[] | undefined> {
   const prefixesByName = new Map<string, string[] | undefined>();
   for (const [principal, grantedRights] of rights ?? []) {
-    const name = principal === ANONYMOUS_PRINCIPAL ? "" : /^(?:client|admin|account)-(.*)/.exec(principal)?.[1];
+    const name =
+      principal === ANONYMOUS_PRINCIPAL ? "" : /^(?:client|admin|account)-(.*)/.exec(principal)?.[1];
     if (name === undefined) continue;
     const eventSubjects = grantedRights.flatMap(
       (right) => /^subscribe quorate\.[^.]+\.event\.(.*)/.exec(right)?.[1] ?? [],
@@ -84,7 +91,8 @@ export function eventPrefixesByName(rights: Rights | undefined): Map<string, str
 /**
  * Converts the end of an event subject back to a key prefix.
  *
- * @param tokens The subject after `event.`, such as `*.config.>`. Each token between the first and the last is one slash-separated part of the key. The token `%` stands for an empty part.
+ * @param tokens The subject after `event.`, such as `*.config.>`. Each token between the first and the last
+ *   is one slash-separated part of the key. The token `%` stands for an empty part.
  */
 function toKeyPrefix(tokens: string): string {
   const parts = tokens.split(".").slice(1, -1);
@@ -134,7 +142,9 @@ export function describeWidenedRights(oldRights: Rights, newRights: Rights): str
 
 /** Returns the users and accounts that have lost their access. */
 export function removedPrincipals(oldRights: Rights, newRights: Rights): string[] {
-  return [...oldRights.keys()].filter((principal) => principal !== ANONYMOUS_PRINCIPAL && !newRights.has(principal));
+  return [...oldRights.keys()].filter(
+    (principal) => principal !== ANONYMOUS_PRINCIPAL && !newRights.has(principal),
+  );
 }
 
 /** Returns the users that have lost some or all of their rights. */

@@ -53,7 +53,8 @@ export class CertificateAuthority {
     mkdirSync(dirname(this.path), { recursive: true, mode: 0o700 });
     const now = new Date();
     const { cert, key } = issueCertificate({
-      // Each CA gets a unique name, because clients find the issuer of a certificate by name. With equal names, they could check a signature of the old CA with the key of the new CA.
+      // Each CA gets a unique name, because clients find the issuer of a certificate by name. With equal
+      // names, they could check a signature of the old CA with the key of the new CA.
       commonName: `${this.commonName} ${now.toISOString()}`,
       hosts: [],
       uses: "authority",

@@ -51,7 +51,11 @@ function createCommand(): Command {
       (value: string, others: readonly string[]) => [...others, value],
       [],
     )
-    .option("--clients <names>", "clients: NAME,NAME. A name is also that of the user in etcd", parseRepeatedListFlag)
+    .option(
+      "--clients <names>",
+      "clients: NAME,NAME. A name is also that of the user in etcd",
+      parseRepeatedListFlag,
+    )
     .option("--days <days>", "how long new certificates are valid", DEFAULT_CERTIFICATE_DAYS)
     .option("--ca-days <days>", "how long a new CA is valid", DEFAULT_CA_DAYS)
     .action((flags: CreateFlags) => {
@@ -60,7 +64,8 @@ function createCommand(): Command {
       const owners = plannedOwners(flags);
       const directory = new CertificateDirectory(flags.dir);
       for (const owner of owners) checkHosts(owner, directory);
-      if (directory.createAuthorities(caValidityDays)) print(`${flags.dir}/authorities: new CAs. ${CA_KEYS_NOTICE}`);
+      if (directory.createAuthorities(caValidityDays))
+        print(`${flags.dir}/authorities: new CAs. ${CA_KEYS_NOTICE}`);
       for (const owner of owners) {
         const alreadyExists = directory.has(owner);
         if (!alreadyExists) directory.issue(owner, validityDays);
@@ -158,7 +163,10 @@ export function plannedOwners(flags: Pick<CreateFlags, "member" | "clients">): r
   const members = flags.member.map((entry) => {
     const [, name = "", hostList = ""] = /^([^=]*)=(.*)$/.exec(entry) ?? [];
     const hosts = hostList.split(",").map((host) => host.replace(/^\[(.*)\]$/, "$1"));
-    if (!MEMBER_OR_CLIENT_NAME_PATTERN.test(name) || !hosts.every((host) => isIP(host) > 0 || HOST_PATTERN.test(host)))
+    if (
+      !MEMBER_OR_CLIENT_NAME_PATTERN.test(name) ||
+      !hosts.every((host) => isIP(host) > 0 || HOST_PATTERN.test(host))
+    )
       throw usageError(`--member "${entry}" is not NAME=HOST,HOST with host names or IP addresses.`);
     return { kind: "members" as const, name, hosts };
   });

@@ -1,7 +1,11 @@
 /**
  * The options for reading past writes from the backups.
  *
- * The read works backwards from the last requested revision. The restore planner chooses a backup chain (a full backup and its incremental backups) that reaches that revision. The chain has all writes after the compact revision of its full backup. For earlier revisions, the planner is called again. If the planner can't restore a revision, the writes since the nearest earlier restorable revision are reported as unknown (a gap).
+ * The read works backwards from the last requested revision. The restore planner chooses a backup chain (a
+ * full backup and its incremental backups) that reaches that revision. The chain has all writes after the
+ * compact revision of its full backup. For earlier revisions, the planner is called again. If the planner
+ * can't restore a revision, the writes since the nearest earlier restorable revision are reported as unknown
+ * (a gap).
  */
 import { tmpdir } from "node:os";
 import {
@@ -101,7 +105,8 @@ async function* readFromOneChain(
   const { choice, selection, since } = options;
   const { until } = span;
   const { opened: restorePoint } = ownBackup;
-  const positionAtSinceTime = since === undefined ? undefined : timelineOf(restorePoint.history.backups).at(since);
+  const positionAtSinceTime =
+    since === undefined ? undefined : timelineOf(restorePoint.history.backups).at(since);
   const after = Math.max(span.after, positionAtSinceTime?.revision ?? 0);
   if (after >= until) return undefined;
   /** The last revision that the running cluster shares with this backup history. */
@@ -117,11 +122,15 @@ async function* readFromOneChain(
   const replayedChain = await replay(restorePoint, chain);
   await using replayedHistory = replayedChain.history;
   ownBackup.check(replayedHistory.lookUp);
-  // If a backup is corrupt, the replay may have fallen back to other backups. Their writes may begin at a later revision, which leaves a gap.
+  // If a backup is corrupt, the replay may have fallen back to other backups. Their writes may begin at a
+  // later revision, which leaves a gap.
   const startRevision = Math.max(after, replayedChain.start);
-  if (startRevision > after) yield { kind: "gap", gap: { after, until: startRevision, reason: "A backup is corrupt" } };
+  if (startRevision > after)
+    yield { kind: "gap", gap: { after, until: startRevision, reason: "A backup is corrupt" } };
   const timeline = await exactTimeline(restorePoint, { after, until });
-  for (const { reachedRevision, events } of replayedHistory.events(startRevision, (key) => isSelected(key, selection))) {
+  for (const { reachedRevision, events } of replayedHistory.events(startRevision, (key) =>
+    isSelected(key, selection),
+  )) {
     options.onProgress(reachedRevision);
     const writes = events.map(({ event: { kind, main, kv }, previous }): PastWrite => ({
       key: decodeUtf8(kv.key),
@@ -145,7 +154,11 @@ function historyStartRevision({ chain }: BackupChain): number {
   return chain[0]!.compactRevision;
 }
 
-/** Finds an older backup chain that has the write of a revision. This is needed if the revision was already compacted when a full backup was made. That backup has the resulting state, but not the write itself. Earlier backups may still have the write. */
+/**
+ * Finds an older backup chain that has the write of a revision. This is needed if the revision was already
+ * compacted when a full backup was made. That backup has the resulting state, but not the write itself.
+ * Earlier backups may still have the write.
+ */
 function earlierChain({ history }: OpenRestorePoint, revision: number): BackupChain | undefined {
   const candidateBackups = history.backups.filter(
     (backup) => backup.kind !== "full" || backup.compactRevision < revision,
@@ -194,7 +207,8 @@ async function exactTimeline(
   for (const listedBackup of history.backups) {
     const isNeeded = listedBackup.revision > span.after && listedBackup.sinceRevision < span.until;
     const isMerged = (listedBackup.stream?.pieces ?? 1) > 1 || listedBackup.marks.length > 1;
-    // Reading the manifest fails if the agent has meanwhile merged this backup into another one. Then the less exact times from the listing are used.
+    // Reading the manifest fails if the agent has meanwhile merged this backup into another one. Then the
+    // less exact times from the listing are used.
     manifests.push(
       isNeeded && isMerged ? await repository.find(listedBackup).catch(() => listedBackup) : listedBackup,
     );
@@ -223,7 +237,8 @@ function splitAtRestorableRevision(
       : [];
   const highestBeforeSpanEnd = (revisions: readonly number[]): number =>
     maxOf([0, ...revisions.filter((revision) => revision < until)]);
-  // The restore planner suggests only revisions at which a backup ends. But the cluster may have been restored to a revision in the middle of a backup. That revision is also a possible place for the split.
+  // The restore planner suggests only revisions at which a backup ends. But the cluster may have been
+  // restored to a revision in the middle of a backup. That revision is also a possible place for the split.
   const forkRevision = highestBeforeSpanEnd(ownPastHistories.map(({ revision }) => revision));
   const splitRevision = Math.max(forkRevision, highestBeforeSpanEnd(restorableRevisions));
   return {

@@ -37,16 +37,21 @@ export class TextOutput implements ChangeOutput {
   #lastPrintedDay: string | undefined;
 
   change({ time, revision, subject, action, writer, note, differences }: ShownChange): Uint8Array {
-    const [, day, timeOfDay, errorMarginText] = /^(.*)T(.*)Z(.*)$/.exec(time ? revisionTimeText(time) : "") ?? [];
+    const [, day, timeOfDay, errorMarginText] =
+      /^(.*)T(.*)Z(.*)$/.exec(time ? revisionTimeText(time) : "") ?? [];
     const dayHeading = day === undefined || day === this.#lastPrintedDay ? [] : [`${day} (UTC)`];
     this.#lastPrintedDay = day ?? this.#lastPrintedDay;
     const columns = [
-      time && `${timeOfDay}${time.latest - time.earliest > TIME_UNCERTAINTY_THRESHOLD_MS ? errorMarginText : ""}`,
+      time &&
+        `${timeOfDay}${time.latest - time.earliest > TIME_UNCERTAINTY_THRESHOLD_MS ? errorMarginText : ""}`,
       revision === undefined ? undefined : `rev ${revision}`,
       subject,
       writer === undefined ? action : `${action} by ${writer}`,
     ];
-    const detailLines = [...(note === undefined ? [] : [`(${note})`]), ...differences.flatMap(differenceLines)];
+    const detailLines = [
+      ...(note === undefined ? [] : [`(${note})`]),
+      ...differences.flatMap(differenceLines),
+    ];
     return textLines([
       ...dayHeading,
       columns.filter(Boolean).join("  "),

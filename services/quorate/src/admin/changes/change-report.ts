@@ -89,7 +89,10 @@ export class ChangeReport {
     return shownChanges;
   }
 
-  /** Returns true if the write is to a Kubernetes Lease or Event, and counts it as omitted noise. This check filters out most writes before their values are decoded or their times fetched. */
+  /**
+   * Returns true if the write is to a Kubernetes Lease or Event, and counts it as omitted noise. This check
+   * filters out most writes before their values are decoded or their times fetched.
+   */
   #countIfNoisyKey({ key }: PastWrite): boolean {
     const { selection, compare } = this.options;
     const registryKey = compare.showNoise ? undefined : parseRegistryKey(key, selection.kubernetesPrefix);

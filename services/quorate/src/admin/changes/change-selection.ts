@@ -36,7 +36,10 @@ export interface ChangeSelection extends KeySelection {
    * are shown in this case.
    */
   readonly isAllNoise: boolean;
-  /** Returns whether an object has the kind that `--kind` names. This filter is needed for custom resources, whose kind is known only once the value is decoded. */
+  /**
+   * Returns whether an object has the kind that `--kind` names. This filter is needed for custom resources,
+   * whose kind is known only once the value is decoded.
+   */
   readonly hasKind?: (key: string, kind: string | undefined) => boolean;
 }
 

@@ -3,7 +3,12 @@ import { existsSync } from "node:fs";
 import { hideQuotedCredentials } from "@quorate/base";
 import type { QuorateClient } from "@quorate/client";
 import type { Command } from "commander";
-import { clusterCommand, exactOption, addKeyRangeOptions, type OutputFlags } from "../../connection/cluster-command";
+import {
+  clusterCommand,
+  exactOption,
+  addKeyRangeOptions,
+  type OutputFlags,
+} from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { addDifferenceOptions, type DifferenceFlags } from "../../output/differences";
 import { renderInChunks, textLines, wantsJson } from "../../output/output-format";
@@ -140,7 +145,9 @@ async function showChanges(
  */
 function refuseMissingPath(fromFlag: string | undefined): void {
   if (fromFlag !== undefined && !fromFlag.includes("://") && !existsSync(fromFlag))
-    throw new CommandError(`Cannot find ${fromFlag}. --from takes a snapshot of etcd, or a store of backups.`);
+    throw new CommandError(
+      `Cannot find ${fromFlag}. --from takes a snapshot of etcd, or a store of backups.`,
+    );
 }
 
 /**

@@ -96,7 +96,11 @@ async function refillStream(stream: RangeStream): Promise<boolean> {
   return true;
 }
 
-/** Returns the stream whose next event has the lowest revision. A stream that has hit a compaction has no next event. It is ranked at its last revision + 0.5, so that the other streams first deliver all their events of that revision. */
+/**
+ * Returns the stream whose next event has the lowest revision. A stream that has hit a compaction has no next
+ * event. It is ranked at its last revision + 0.5, so that the other streams first deliver all their events of
+ * that revision.
+ */
 function earliestStream(streams: readonly RangeStream[]): RangeStream {
   const nextRevision = (stream: RangeStream): number =>
     stream.events[stream.nextIndex]?.revision ?? stream.reached + 0.5;

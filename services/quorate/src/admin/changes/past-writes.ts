@@ -19,7 +19,11 @@ export interface PastReadOptions {
   readonly span: RevisionSpan;
   readonly selection: ChangeSelection;
   readonly since: Moment | undefined;
-  /** Called with the compact revision if the oldest requested writes are compacted. If this callback is set, those writes are skipped, and not read from the backups. It is set if the user gave neither `--since` nor `--from`. */
+  /**
+   * Called with the compact revision if the oldest requested writes are compacted. If this callback is set,
+   * those writes are skipped, and not read from the backups. It is set if the user gave neither `--since` nor
+   * `--from`.
+   */
   readonly onHistoryStart: ((revision: number) => void) | undefined;
   /**
    * Finds the cluster's backups.
@@ -107,6 +111,13 @@ export async function* pastWrites(
     });
     if (backupsOrError instanceof CommandError)
       yield { kind: "gap", gap: { ...compactedSpan, reason: backupsOrError.message } };
-    else yield* backupWrites(compactedSpan, { choice: backupsOrError, selection, since: sinceTime, client, onProgress });
+    else
+      yield* backupWrites(compactedSpan, {
+        choice: backupsOrError,
+        selection,
+        since: sinceTime,
+        client,
+        onProgress,
+      });
   }
 }

@@ -1,4 +1,7 @@
-// A broker keeps routing requests to an unresponsive gateway until that gateway has missed its pings. Quorate's client library fails over by itself, but a plain NATS client can't. So docs/tasks/existing-nats.md advises frequent pings. This file checks the brokers' ping settings, as far as a client can see them.
+// A broker keeps routing requests to an unresponsive gateway until that gateway has missed its pings.
+// Quorate's client library fails over by itself, but a plain NATS client can't. So
+// docs/tasks/existing-nats.md advises frequent pings. This file checks the brokers' ping settings, as far as
+// a client can see them.
 import { maxOf } from "@quorate/base";
 import type { GatewayFacts, Overview } from "@quorate/inspection";
 import { ok, warning, type Finding } from "@quorate/options";
@@ -19,8 +22,8 @@ const VERSIONS_THAT_SKIP_PINGS = /^2\.\d\./;
  * Returns the findings about the brokers' ping intervals. The cluster overview includes the needed details
  * only for the root user.
  *
- * @param measurePingIntervals Measures the ping interval of each reachable broker. Measuring takes seconds, so it is done
- *   only if the result matters.
+ * @param measurePingIntervals Measures the ping interval of each reachable broker. Measuring takes seconds,
+ *   so it is done only if the result matters.
  */
 export async function brokerPingFindings(
   { details, serviceCounts }: Overview,

@@ -42,7 +42,10 @@ export interface DiagnosisInput {
   /** The cluster overview. `undefined` for etcd, which has none. */
   readonly overview: Overview | undefined;
   readonly members: readonly ExaminedMember[];
-  /** The active alarms. This field is filled only if the cluster has no overview, because an overview includes the alarms. */
+  /**
+   * The active alarms. This field is filled only if the cluster has no overview, because an overview includes
+   * the alarms.
+   */
   readonly alarms: readonly Alarm[];
   /** The backup agent's status, or the reason why no agent responds. `undefined` if no agent was queried. */
   readonly backups: BackupFacts | { readonly failure: string } | undefined;
@@ -67,7 +70,8 @@ const SORT_RANK_BY_STATE: Readonly<Record<Finding["state"], number>> = { error: 
 export function diagnose(clusterFacts: DiagnosisInput): Finding[] {
   const overview = clusterFacts.overview ?? overviewFromStatuses(clusterFacts);
   const { members } = overview;
-  // Without an overview, a member that this command can't query may still be running. So such a member is left out of the search for problems.
+  // Without an overview, a member that this command can't query may still be running. So such a member is
+  // left out of the search for problems.
   const membersWithKnownState = members.filter(
     ({ state, isUnstarted }) => state !== undefined || isUnstarted,
   );
@@ -131,7 +135,12 @@ function overviewFromStatuses({ members, alarms }: DiagnosisInput): BasicOvervie
 }
 
 function majorityFinding(overview: BasicOverview, clusterFacts: DiagnosisInput): Finding {
-  const { voters: voterCount, up: upVoterCount, margin: tolerableVoterLosses, state } = assessQuorum(overview.members);
+  const {
+    voters: voterCount,
+    up: upVoterCount,
+    margin: tolerableVoterLosses,
+    state,
+  } = assessQuorum(overview.members);
   const examinedVoters = clusterFacts.members.filter(({ member }) =>
     hasVote({ role: roleOfLearnerFlag(member.isLearner) }),
   );
@@ -145,7 +154,8 @@ function majorityFinding(overview: BasicOverview, clusterFacts: DiagnosisInput):
     ({ status, overviewEntry }) => (status ?? overviewEntry?.state) !== undefined,
   ).length;
   const voterCountText = `${upVoterCount} of ${voterCount} voters ${upVoterCount === respondingCount ? "answer" : "can vote"}`;
-  // The cluster has a leader, so a majority of the voters must be running. This command just can't reach them, which is only a warning.
+  // The cluster has a leader, so a majority of the voters must be running. This command just can't reach
+  // them, which is only a warning.
   if (clusterFacts.overview === undefined && tolerableVoterLosses < 0)
     return warning("majority", {
       text: `only ${voterCountText} at their client addresses`,
@@ -163,11 +173,15 @@ function majorityFinding(overview: BasicOverview, clusterFacts: DiagnosisInput):
     ? "First follow the advice for the witness."
     : "Add a third voter.";
   const remedyIfAllAreUp = voterCount > 2 ? "Repair the network between the voters." : remedyForTwoVoters;
-  const remedy = upVoterCount === voterCount ? remedyIfAllAreUp : "First follow the advice for the other voters.";
+  const remedy =
+    upVoterCount === voterCount ? remedyIfAllAreUp : "First follow the advice for the other voters.";
   return { subject: "majority", state, text, ...(state !== "ok" && { remedy }) };
 }
 
-/** Returns a finding about the fault tolerance of the whole cluster. Returns nothing if the cluster can't tolerate any failure, because `majorityFinding` or `findProblems` already reports that. */
+/**
+ * Returns a finding about the fault tolerance of the whole cluster. Returns nothing if the cluster can't
+ * tolerate any failure, because `majorityFinding` or `findProblems` already reports that.
+ */
 function faultToleranceFindings(overview: Overview): Finding[] {
   if (assessQuorum(overview.members).margin <= 0 || singleServiceProblem(overview)) return [];
   const { text } = assessFaultTolerance(overview);
@@ -175,7 +189,10 @@ function faultToleranceFindings(overview: Overview): Finding[] {
   return [ok(FAULT_TOLERANCE_SUBJECT, text)];
 }
 
-/** Returns true if the member has started, but this command can't learn its state. That is so if the member has no gateway of its own to query, and no cluster overview lists it. */
+/**
+ * Returns true if the member has started, but this command can't learn its state. That is so if the member
+ * has no gateway of its own to query, and no cluster overview lists it.
+ */
 function cannotBeQueried({ member, status, failure, overviewEntry }: ExaminedMember): boolean {
   const hasGateway = member.clientUrls.length > 0 && (status ?? failure) !== undefined;
   return member.name !== "" && !hasGateway && overviewEntry === undefined;
@@ -235,7 +252,10 @@ function healthyFindings(
   ];
 }
 
-/** Returns two kinds of "ok" findings. The first kind lists the running instances of each service that runs as a separate process. The second kind lists the credentials that don't need renewal yet. */
+/**
+ * Returns two kinds of "ok" findings. The first kind lists the running instances of each service that runs as
+ * a separate process. The second kind lists the credentials that don't need renewal yet.
+ */
 function serviceFindings({ details, time }: BasicOverview): Finding[] {
   const { services = [], credentials = [] } = details ?? {};
   const separateServiceKinds = new Set(

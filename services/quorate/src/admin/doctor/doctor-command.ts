@@ -183,7 +183,10 @@ async function examineCluster(
   const securityCheckFindings = securityFindings({
     hasUsers: await isAuthEnabled(client),
     gateways: overview?.details?.gateways,
-    // The members that are expected to have a gateway with the member's name. These are the `quorate member` processes, which are recognized by their HTTP or Unix peer URLs. A member that is down is skipped, because another finding reports it. A separate raft-node is skipped too. It is recognized by having no peer URL in the overview, even if `member add` gave it one.
+    // The members that are expected to have a gateway with the member's name. These are the `quorate member`
+    // processes, which are recognized by their HTTP or Unix peer URLs. A member that is down is skipped,
+    // because another finding reports it. A separate raft-node is skipped too. It is recognized by having no
+    // peer URL in the overview, even if `member add` gave it one.
     memberNames: members
       .filter(
         ({ overviewEntry }) =>
@@ -209,7 +212,10 @@ async function examineCluster(
   ];
 }
 
-/** Returns true if the cluster is the datastore of Kubernetes. The test is a key that every Kubernetes API server writes. Returns false if this user may not read that key. */
+/**
+ * Returns true if the cluster is the datastore of Kubernetes. The test is a key that every Kubernetes API
+ * server writes. Returns false if this user may not read that key.
+ */
 function servesKubernetes(client: QuorateClient): Promise<boolean> {
   return client.get("/registry/namespaces/kube-system").then(Boolean, () => false);
 }

@@ -8,10 +8,13 @@ const FINDING_SUBJECT = "gateway failover";
  * cluster overview includes the needed details only for the root user.
  */
 export function gatewayChoiceFindings({ details }: Overview): Finding[] {
-  // Skip the gateways of members with an embedded broker. A client of such a broker always uses that member's gateway. When the client fails over to another broker, it changes the gateway too.
+  // Skip the gateways of members with an embedded broker. A client of such a broker always uses that member's
+  // gateway. When the client fails over to another broker, it changes the gateway too.
   const gateways = (details?.gateways ?? []).filter(({ ownBrokerUrls }) => ownBrokerUrls === undefined);
   if (gateways.length < 2) return [];
-  const applicationsWithoutFailover = [...new Set(gateways.flatMap(({ queueGroupClients }) => queueGroupClients))].sort();
+  const applicationsWithoutFailover = [
+    ...new Set(gateways.flatMap(({ queueGroupClients }) => queueGroupClients)),
+  ].sort();
   if (applicationsWithoutFailover.length === 0) return [];
   return [
     warning(FINDING_SUBJECT, {

@@ -1,4 +1,5 @@
-// This file always completes its TLS handshakes. A member logs a warning for each client that aborts a handshake, and running `doctor` on a healthy cluster must not cause such warnings.
+// This file always completes its TLS handshakes. A member logs a warning for each client that aborts a
+// handshake, and running `doctor` on a healthy cluster must not cause such warnings.
 import type { X509Certificate } from "node:crypto";
 import { parseListenUrl, withoutZone } from "@quorate/options";
 import { lacksTrustedCa, TlsDialer, TlsFilesError, type CertificateFiles } from "@quorate/tls";
@@ -24,7 +25,8 @@ export async function probeTls(
   try {
     dialer = new TlsDialer({ files, expects: acceptedPeer }, {});
   } catch (error) {
-    // A certificate or key file is unusable. That isn't reported here, because the finding about the member already names the file.
+    // A certificate or key file is unusable. That isn't reported here, because the finding about the member
+    // already names the file.
     if (error instanceof TlsFilesError) return undefined;
     throw error;
   }

@@ -15,7 +15,10 @@ export interface StatusProbe {
   readonly status: MemberStatus | undefined;
   /** Why there is no status. */
   readonly failure: string | undefined;
-  /** True if the request failed because the address uses TLS, and the user gave no CA or no client certificate. The failure is then not the member's fault. */
+  /**
+   * True if the request failed because the address uses TLS, and the user gave no CA or no client
+   * certificate. The failure is then not the member's fault.
+   */
   readonly needsTlsFiles?: boolean;
 }
 
@@ -103,31 +106,52 @@ export async function splitBrainProblem(
   requestOverview: (url?: string) => Promise<Overview | undefined>,
 ): Promise<Problem | undefined> {
   const { clusterId, leaderId, term } = connectedMemberResponses.status;
-  const connectedMemberData = describeRunningCopy(connectedMemberResponses.status, connectedMemberResponses.overview);
+  const connectedMemberData = describeRunningCopy(
+    connectedMemberResponses.status,
+    connectedMemberResponses.overview,
+  );
   const connectedClusterLeader = leaderWithMajority(connectedMemberResponses.overview);
   const describeConflict = async ({ url, status }: StatusProbe): Promise<string | undefined> => {
     if (status === undefined) return undefined;
-    // If the member has the same leader and term, it is very unlikely to be in another cluster. So skip the expensive request for its overview.
+    // If the member has the same leader and term, it is very unlikely to be in another cluster. So skip the
+    // expensive request for its overview.
     if (status.clusterId === clusterId && status.leaderId === leaderId && status.term === term)
       return undefined;
     const overview = await requestOverview(url);
     const probedMemberData = describeRunningCopy(status, overview);
     if (!isSameCluster(probedMemberData.lineage, connectedMemberData.lineage))
       return `${url} answers for cluster ${hexId(status.clusterId)}, ${RELATION_TEXTS[compareCopies(probedMemberData, connectedMemberData)]}`;
-    // Two separate clusters can have the same identity, if all disks were cloned or if the identity has no random nonce. So also look for a second leader. It proves a split brain only if it has a majority. Without one, it may be a deposed leader that is about to step down.
+    // Two separate clusters can have the same identity, if all disks were cloned or if the identity has no
+    // random nonce. So also look for a second leader. It proves a split brain only if it has a majority.
+    // Without one, it may be a deposed leader that is about to step down.
     const probedClusterLeader = leaderWithMajority(overview);
-    if (connectedClusterLeader === undefined || probedClusterLeader === undefined || probedClusterLeader === connectedClusterLeader)
+    if (
+      connectedClusterLeader === undefined ||
+      probedClusterLeader === undefined ||
+      probedClusterLeader === connectedClusterLeader
+    )
       return undefined;
     const isOwnLeaderUnchanged = leaderWithMajority(await requestOverview()) === connectedClusterLeader;
     return isOwnLeaderUnchanged ? `${url} has another leader, with a majority of its own` : undefined;
   };
-  const conflictText = (await Promise.all(probes.map(describeConflict))).find((conflict) => conflict !== undefined);
+  const conflictText = (await Promise.all(probes.map(describeConflict))).find(
+    (conflict) => conflict !== undefined,
+  );
   return conflictText === undefined
     ? undefined
-    : { subject: "two clusters", state: "error", text: conflictText, ...remedyFields({ kind: "choose-cluster" }) };
+    : {
+        subject: "two clusters",
+        state: "error",
+        text: conflictText,
+        ...remedyFields({ kind: "choose-cluster" }),
+      };
 }
 
-/** Returns a warning for each unresponsive member that has set aside (quarantined) writes that the cluster lacks. Such a member can't report those writes itself, so they are looked up in the cluster's event timeline. */
+/**
+ * Returns a warning for each unresponsive member that has set aside (quarantined) writes that the cluster
+ * lacks. Such a member can't report those writes itself, so they are looked up in the cluster's event
+ * timeline.
+ */
 export async function keptWritesFindings(
   client: Pick<QuorateClient, "inspection">,
   overview: Overview | undefined,

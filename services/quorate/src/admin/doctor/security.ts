@@ -21,7 +21,8 @@ const FINDING_SUBJECT = "security";
 /** Returns the security findings of `quorate doctor`. Anything that couldn't be checked is a warning too. */
 export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }: SecurityInput): Finding[] {
   const gatewaySettings = (gateways ?? []).map(({ name, security }) => ({ name, ...security }));
-  // If every client needs a certificate, neither users nor an audit log are demanded. Kubernetes works this way, and keeps its own audit log.
+  // If every client needs a certificate, neither users nor an audit log are demanded. Kubernetes works this
+  // way, and keeps its own audit log.
   const reliesOnClientCertificates =
     hasUsers === false &&
     gatewaySettings.length > 0 &&

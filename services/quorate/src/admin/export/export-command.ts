@@ -5,7 +5,12 @@ import type { Command } from "commander";
 import { requireQuorum, withRetries, forEachConcurrently } from "../../connection/retries";
 import { argToBytes } from "../../terminal/arg-bytes";
 import { ProgressLine } from "../../terminal/progress-line";
-import { clusterCommand, exactOption, addKeyRangeOptions, type OutputFlags } from "../../connection/cluster-command";
+import {
+  clusterCommand,
+  exactOption,
+  addKeyRangeOptions,
+  type OutputFlags,
+} from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, renderCounts } from "../../output/output-format";
 import { keyRange, refusePrefixAsKey, type KeyFlags } from "../../client/range-flags";

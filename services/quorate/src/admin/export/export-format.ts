@@ -11,7 +11,8 @@ import { base64 } from "../../output/kv-json";
  * - One line with all users and roles, if there are any.
  * - One line for each quota.
  * - One line for each key, in byte order. A lease's line comes before the first key with that lease.
- * - The trailer, with the numbers of keys and leases, and the hash of all earlier lines, each including its `\n`. A file without the trailer is incomplete.
+ * - The trailer, with the numbers of keys and leases, and the hash of all earlier lines, each including its
+ *   `\n`. A file without the trailer is incomplete.
  */
 export const EXPORT_FORMAT = "quorate-export";
 /**
@@ -74,7 +75,10 @@ const keyLineSchema = z
     const { createRevision, modRevision, version, lease: leaseId = 0n } = line;
     return { key: keyBytes, value, createRevision, modRevision, version, lease: BigInt.asIntN(64, leaseId) };
   });
-/** The schema of a key line in a handwritten import file. Such a line may also be copied from an export, so the revision fields are allowed. All other fields are rejected, including `lease`. */
+/**
+ * The schema of a key line in a handwritten import file. Such a line may also be copied from an export, so
+ * the revision fields are allowed. All other fields are rejected, including `lease`.
+ */
 const handwrittenKeySchema = z
   .strictObject({ ...keyAndValueFields, ...z.object(revisionFields).partial().shape })
   .transform((line, context) => {
@@ -89,7 +93,10 @@ const hexBytesSchema = z.hex().transform((value): Uint8Array => new Uint8Array(B
 const usersSchema = z.object({
   /** Whether authentication was enabled. */
   authentication: z.boolean(),
-  /** True if the exported cluster reported password hashes. Quorate does, and etcd doesn't. If true, a user without a hash really had no password. */
+  /**
+   * True if the exported cluster reported password hashes. Quorate does, and etcd doesn't. If true, a user
+   * without a hash really had no password.
+   */
   knowsPasswords: z.boolean().optional(),
   users: z.array(
     z.object({ name: z.string(), passwordHash: z.string().optional(), roles: z.array(z.string()) }),

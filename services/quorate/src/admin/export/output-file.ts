@@ -25,7 +25,10 @@ export class OutputFile implements Output, AsyncDisposable {
   /** @throws {CommandError} The file exists already, or can't be created. */
   static async create(
     path: string,
-    /** `replace` allows overwriting an existing file. `argument` is the name of the command-line argument with the path, for error messages. */
+    /**
+     * `replace` allows overwriting an existing file. `argument` is the name of the command-line argument with
+     * the path, for error messages.
+     */
     options: { readonly replace: boolean; readonly argument?: string },
   ): Promise<OutputFile> {
     if (!options.replace && existsSync(path))

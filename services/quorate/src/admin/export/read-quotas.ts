@@ -8,7 +8,8 @@ export async function readQuotas(client: QuorateClient): Promise<ExportedQuota[]
   if (!(await isQuorate(client))) return [];
   const quotas = await withRetries((options) => client.quotas.list(undefined, options));
   try {
-    // A non-root user gets only some of the quotas, without an error. So check that this user is root, by listing the users: that request fails for everyone else.
+    // A non-root user gets only some of the quotas, without an error. So check that this user is root, by
+    // listing the users: that request fails for everyone else.
     if (quotas.length > 0) await withRetries((options) => client.auth.users(options));
   } catch (error) {
     if (!(error instanceof AccessError) || error.reason !== "permission-denied") throw error;

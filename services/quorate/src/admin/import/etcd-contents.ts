@@ -61,7 +61,8 @@ export class EtcdContents implements ImportSource {
     let changePosition = 0;
     for (const { isTombstone, stored } of etcdChanges(this.reader)) {
       changePosition += 1;
-      if (isTombstone || this.#lastChangePositionByKey.get(binaryString(stored.key)) !== changePosition) continue;
+      if (isTombstone || this.#lastChangePositionByKey.get(binaryString(stored.key)) !== changePosition)
+        continue;
       const lease = signedId(stored.lease);
       // If the key's lease doesn't exist, the key is imported without a lease. etcd does the same when it
       // loads a database.

@@ -54,9 +54,11 @@ export function openImportSource(
 function openJsonLines(file: InputFile, options: { readonly checkHash: boolean }): ImportSource {
   const [firstLine] = readNumberedLines(file);
   const firstLineText = firstLine?.text.trim() ?? "";
-  if (/^\{\s*"header"\s*:/.test(firstLineText)) throw unsupportedFileError(file, "the output of `get -w json`");
+  if (/^\{\s*"header"\s*:/.test(firstLineText))
+    throw unsupportedFileError(file, "the output of `get -w json`");
   if (firstLineText === "{") throw unsupportedFileError(file, "JSON that is spread over several lines");
-  const isExport = /[{,]\s*"format"\s*:/.test(firstLineText) && !/[{,]\s*"key(?:Base64)?"\s*:/.test(firstLineText);
+  const isExport =
+    /[{,]\s*"format"\s*:/.test(firstLineText) && !/[{,]\s*"key(?:Base64)?"\s*:/.test(firstLineText);
   return isExport ? new ExportedContents(file, options) : new HandwrittenContents(file);
 }
 

@@ -20,7 +20,8 @@ export interface NumberedLine {
 }
 
 /**
- * Yields the lines of a file that aren't blank. The text encoding and the style of line ends are detected, because an editor may have changed them.
+ * Yields the lines of a file that aren't blank. The text encoding and the style of line ends are detected,
+ * because an editor may have changed them.
  *
  * @throws {CommandError} A line is too long, or isn't text.
  */

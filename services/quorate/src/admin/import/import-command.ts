@@ -64,7 +64,9 @@ export function importCommand(): Command {
       const leaseCount = contents.leases.length;
       const revisionText = revision === 0 ? "" : ` as of revision ${revision}`;
       const summaryText = `Imported ${keyCount} keys and ${leaseCount} leases${revisionText}, and read all of them back.`;
-      process.stdout.write(renderCounts(summaryText, { keys: keyCount, leases: leaseCount, revision }, format));
+      process.stdout.write(
+        renderCounts(summaryText, { keys: keyCount, leases: leaseCount, revision }, format),
+      );
     });
 }
 
@@ -108,7 +110,8 @@ async function importContents(
     throw new CommandError(
       `The cluster holds ${keyCountAfter} keys, not the ${keyCount} of the file. Another client may be writing`,
     );
-  // Quotas are set last, for two reasons. The imported keys may exceed them. And a user must exist before it can get a quota.
+  // Quotas are set last, for two reasons. The imported keys may exceed them. And a user must exist before it
+  // can get a quota.
   const setQuotas = async (): Promise<void> => {
     const existingCount = await writeQuotas(client, quotas);
     if (quotas.length > existingCount)
@@ -139,7 +142,10 @@ function* splitIntoBatches(keys: Iterable<CurrentKey>): Generator<readonly Curre
   let batchBytes = 0;
   for (const key of keys) {
     const keyValueBytes = key.key.length + key.value.length;
-    if (batch.length === BATCH_KEYS_MAX || (batch.length > 0 && batchBytes + keyValueBytes > BATCH_BYTES_MAX)) {
+    if (
+      batch.length === BATCH_KEYS_MAX ||
+      (batch.length > 0 && batchBytes + keyValueBytes > BATCH_BYTES_MAX)
+    ) {
       yield batch;
       batch = [];
       batchBytes = 0;

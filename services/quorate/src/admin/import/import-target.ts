@@ -19,7 +19,10 @@ import { withRetries } from "../../connection/retries";
 /** How many characters of a key an error message shows. */
 const SHOWN_KEY_CHARACTERS_MAX = 200;
 
-/** The cluster that an import writes to. Every request is safe to retry, because no other client is expected to write the imported keys. */
+/**
+ * The cluster that an import writes to. Every request is safe to retry, because no other client is expected
+ * to write the imported keys.
+ */
 export class ImportTarget {
   constructor(private readonly client: QuorateClient) {}
 
@@ -87,7 +90,8 @@ export class ImportTarget {
       return true;
     } catch (error) {
       if (!(error instanceof QuorateError) || error.failure !== "lease-exists") throw error;
-      return attempts > 1; // if this was a retry, our own earlier attempt granted the lease, and its response was lost
+      // If this was a retry, our own earlier attempt granted the lease, and its response was lost.
+      return attempts > 1;
     }
   }
 
@@ -119,7 +123,10 @@ export class ImportTarget {
     }
   }
 
-  /** Commits the operations in one transaction. A cluster with lower limits than the defaults may reject the transaction as too large. The operations are then split in half, and each half is committed separately. */
+  /**
+   * Commits the operations in one transaction. A cluster with lower limits than the defaults may reject the
+   * transaction as too large. The operations are then split in half, and each half is committed separately.
+   */
   async #commit(operations: readonly Operation[]): Promise<readonly OperationResult[]> {
     const transaction = this.client.txn().then(...operations);
     const txnResult = await withRetries((options) =>

@@ -7,7 +7,9 @@ import { printWarning } from "../../output/print-warning";
 import { CommandError } from "../../terminal/command-error";
 
 export interface StaleFlags {
-  /** If true, an etcd database is accepted even if it lacks the writes since Quorate took over from that etcd. */
+  /**
+   * If true, an etcd database is accepted even if it lacks the writes since Quorate took over from that etcd.
+   */
   readonly acceptStale?: boolean | undefined;
 }
 
@@ -19,7 +21,9 @@ export function acceptStaleOption(): Option {
 }
 
 /**
- * Rejects a copy of etcd's file `member/snap/db` if Quorate has taken over from that etcd. Kubernetes' runbook suggests this file as a backup, but a Quorate member never updates it. Snapshots are always accepted.
+ * Rejects a copy of etcd's file `member/snap/db` if Quorate has taken over from that etcd. Kubernetes'
+ * runbook suggests this file as a backup, but a Quorate member never updates it. Snapshots are always
+ * accepted.
  *
  * @throws {CommandError} The file is known to be out of date.
  */
@@ -40,14 +44,18 @@ export function refuseStaleDatabase(
       "For the current data, run `etcdctl snapshot save` against a member, or restore a backup with `quorate restore`.",
       "If this file is all that is left, add --accept-stale.",
     ]);
-  // Quorate has not marked this file as outdated, but it may be outdated all the same. It may have been copied before the takeover, or the takeover may have been done by Quorate 0.4.0. So only warn.
+  // Quorate has not marked this file as outdated, but it may be outdated all the same. It may have been
+  // copied before the takeover, or the takeover may have been done by Quorate 0.4.0. So only warn.
   printWarning(
     `${path} is a copy of etcd's member/snap/db. If Quorate has run in that directory, the file lacks every write since. ` +
       "For the current data, run `etcdctl snapshot save` against the member",
   );
 }
 
-/** Returns true if the file is the database in an etcd data directory that Quorate has taken over. Such a file is outdated even if Quorate has not marked it as outdated. */
+/**
+ * Returns true if the file is the database in an etcd data directory that Quorate has taken over. Such a file
+ * is outdated even if Quorate has not marked it as outdated.
+ */
 function isInTakenOverDirectory(filePath: string): boolean {
   const dataDirectory = dirname(dirname(dirname(filePath)));
   return filePath === join(dataDirectory, "member", "snap", "db") && isEtcdFencedOff(dataDirectory);

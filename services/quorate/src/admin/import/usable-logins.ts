@@ -17,7 +17,8 @@ export async function requireUsableLogins(
   withoutPasswords: boolean,
 ): Promise<void> {
   const { authentication, users } = exportedUsers;
-  // Only root may read the users. So if another user runs the import, it fails here, before anything is written.
+  // Only root may read the users. So if another user runs the import, it fails here, before anything is
+  // written.
   const existingUserNames = await withRetries((options) => auth.users(options));
   if (!authentication || (await withRetries((options) => auth.status(options))).enabled) return;
   // The import doesn't change existing users. So if root exists in the cluster, check that user instead of

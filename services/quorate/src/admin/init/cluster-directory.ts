@@ -70,7 +70,11 @@ export class ClusterDirectory {
     );
   }
 
-  /** True if an earlier run got far enough that its secrets may have been copied to machines. The directory `machines/` shows that, but the user may have deleted it. So `admin/env.sh`, which each run writes last, counts as evidence too. */
+  /**
+   * True if an earlier run got far enough that its secrets may have been copied to machines. The directory
+   * `machines/` shows that, but the user may have deleted it. So `admin/env.sh`, which each run writes last,
+   * counts as evidence too.
+   */
   get hasHandedOutSecrets(): boolean {
     return existsSync(join(this.path, "machines")) || existsSync(join(this.#adminDir, ENVIRONMENT_FILE));
   }
@@ -102,7 +106,8 @@ export class ClusterDirectory {
         this.hasHandedOutSecrets && !existsSync(findSecretPath(this.#natsSecretsDir, `client-${name}`)),
     );
     for (const member of plan.members) checkHosts({ kind: "members", ...member }, this.#certificates);
-    // Delete any leftover NATS secret of a newly added application. If the application was revoked earlier, it must not get its former secret back.
+    // Delete any leftover NATS secret of a newly added application. If the application was revoked earlier,
+    // it must not get its former secret back.
     for (const name of newApplications)
       if (!this.applications.includes(name))
         rmSync(findSecretPath(this.#natsSecretsDir, `client-${name}`), { force: true });
@@ -200,7 +205,9 @@ export class ClusterDirectory {
       ETCDCTL_KEY: key,
       QUORATE_ADMIN_DIR: resolve(this.#adminDir),
     };
-    const lines = Object.entries(environmentVariables).map(([name, value]) => `export ${name}=${shellQuote(value)}\n`);
+    const lines = Object.entries(environmentVariables).map(
+      ([name, value]) => `export ${name}=${shellQuote(value)}\n`,
+    );
     return `# For quorate and etcdctl. After you move this directory, run quorate init again.\n${lines.join("")}`;
   }
 }

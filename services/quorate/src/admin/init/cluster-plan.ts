@@ -23,7 +23,10 @@ export interface PlanRequest {
 }
 
 export const CLUSTER_DEFAULT = "prod";
-/** Matches a valid member name. The characters are restricted because the name is also used for a systemd instance and a directory. */
+/**
+ * Matches a valid member name. The characters are restricted because the name is also used for a systemd
+ * instance and a directory.
+ */
 const MEMBER_NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9_.-]*$/;
 
 /**
@@ -138,7 +141,8 @@ function checkWitnessAndBackupAddresses(witness: string | undefined, backupTarge
   const backupTargetProblem = backupTarget === undefined ? undefined : findBackupTargetProblem(backupTarget);
   if (backupTargetProblem !== undefined)
     throw usageError(`--backup-target is invalid: ${backupTargetProblem}.`);
-  // Called only for its check: it throws for an invalid file URL, which must be refused before any file is written.
+  // Called only for its check: it throws for an invalid file URL, which must be refused before any file is
+  // written.
   for (const address of [witness, backupTarget]) localDirectoryOf(address);
 }
 

@@ -62,7 +62,11 @@ export function initCommand(): Command {
       "--s3-credentials <file>",
       "a file like ~/.aws/credentials, whose default profile the machines use",
     )
-    .option("--clients <names>", `applications: NAME,NAME (default: ${DEFAULT_APPLICATION_NAME})`, parseRepeatedListFlag)
+    .option(
+      "--clients <names>",
+      `applications: NAME,NAME (default: ${DEFAULT_APPLICATION_NAME})`,
+      parseRepeatedListFlag,
+    )
     .option("--cluster <name>", `the cluster's name (default: ${CLUSTER_DEFAULT})`)
     .option("--out <dir>", "the directory to write", "cluster")
     .action(async (flags: InitFlags) => {
@@ -86,7 +90,8 @@ export function initCommand(): Command {
 export function writeCluster(flags: InitFlags, warn: (line: string) => void, s3Credentials?: string): string {
   const directory = new ClusterDirectory(flags.out);
   const earlierPlan = directory.readPlan();
-  const applicationList = flags.clients ?? (directory.hasHandedOutSecrets ? undefined : DEFAULT_APPLICATION_NAME);
+  const applicationList =
+    flags.clients ?? (directory.hasHandedOutSecrets ? undefined : DEFAULT_APPLICATION_NAME);
   const applications = applicationList?.split(",") ?? [];
   if (applications.includes(ADMINISTRATOR_NAME))
     throw usageError(`${ADMINISTRATOR_NAME} is the administrator. Give the application another name.`);
@@ -97,7 +102,8 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void, s3C
   const members = certificateOwners.flatMap((owner) =>
     owner.kind === "members" ? { name: owner.name, hosts: owner.hosts } : [],
   );
-  // One command may forget a machine (`--forget`) and add a replacement with the same name. If that command is repeated, the replacement is already in the plan, and must not be forgotten.
+  // One command may forget a machine (`--forget`) and add a replacement with the same name. If that command
+  // is repeated, the replacement is already in the plan, and must not be forgotten.
   const isReplacementAlreadyPlanned = (name: string): boolean =>
     members.some(
       (requestedMember) =>

@@ -17,7 +17,10 @@ import { localDirectoryOf } from "./cluster-plan";
 /** Environment variables by name. A variable whose value is `undefined` is left out of the file. */
 type EnvironmentVariables = Readonly<Record<string, string | undefined>>;
 
-/** Returns the files that `quorate init` generates for one member's machine, as a map from file name to text. The secret files are not included. */
+/**
+ * Returns the files that `quorate init` generates for one member's machine, as a map from file name to text.
+ * The secret files are not included.
+ */
 export function machineFiles(
   plan: ClusterPlan,
   member: PlannedMember,
@@ -54,7 +57,10 @@ export function machineFiles(
   };
 }
 
-/** Returns the local directories among these witness and backup addresses. The systemd units need permission to write to them. */
+/**
+ * Returns the local directories among these witness and backup addresses. The systemd units need permission
+ * to write to them.
+ */
 function writableDirectories(...storeAddresses: (string | undefined)[]): string[] {
   // The directory for local backups is left out, because the backup agent's systemd unit creates that
   // directory.
@@ -95,7 +101,9 @@ function memberSettings(plan: ClusterPlan, member: PlannedMember, configDir: str
     ETCD_NATS_CLIENTS: `${configDir}/${SECRET_FILE_NAMES.applications}`,
     ...Object.fromEntries(tlsFileVariables),
     ETCD_CLIENT_CERT_AUTH: "true",
-    // The next setting skips the check that a peer's certificate lists the peer's address. Members behind NAT need that, because they connect from addresses that their certificates don't list. It is safe, because the peer CA signs only members.
+    // The next setting skips the check that a peer's certificate lists the peer's address. Members behind NAT
+    // need that, because they connect from addresses that their certificates don't list. It is safe, because
+    // the peer CA signs only members.
     ETCD_PEER_SKIP_CLIENT_SAN_VERIFICATION: "true",
     ETCD_AUTO_COMPACTION_MODE: "space",
     ETCD_AUTO_HEAL: "true",
@@ -104,10 +112,14 @@ function memberSettings(plan: ClusterPlan, member: PlannedMember, configDir: str
   };
 }
 
-function backupAgentSettings({ cluster, backupTarget }: ClusterPlan, configDir: string): EnvironmentVariables {
+function backupAgentSettings(
+  { cluster, backupTarget }: ClusterPlan,
+  configDir: string,
+): EnvironmentVariables {
   return {
     QUORATE_CLUSTER: cluster,
-    // `PORTS.nats` is the member's TLS port for applications. The member's embedded broker listens on the next port.
+    // `PORTS.nats` is the member's TLS port for applications. The member's embedded broker listens on the
+    // next port.
     QUORATE_NATS_URL: `nats://127.0.0.1:${PORTS.nats + 1}`,
     QUORATE_BROKER_CREDENTIALS: `${DATA_DIRECTORY}/broker/backup.nkey`,
     QUORATE_TARGET: backupTarget,
@@ -142,7 +154,11 @@ function systemdDropIn(
   ].join("\n");
 }
 
-function installScript(memberName: string, configDir: string, witnessAndBackupDirectories: readonly string[]): string {
+function installScript(
+  memberName: string,
+  configDir: string,
+  witnessAndBackupDirectories: readonly string[],
+): string {
   return String.raw`#!/bin/sh
 # Installs the files of the member ${memberName}. Run it as root on that machine, after installing Quorate. It starts and restarts nothing.
 set -eu

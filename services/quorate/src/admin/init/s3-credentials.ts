@@ -11,8 +11,8 @@ const CREDENTIALS_FILE_BYTES_MAX = 2 ** 20;
  * Returns the text of an AWS credentials file for the cluster's machines. The text has only the profile
  * `default`, because the machines must not get the user's other profiles.
  *
- * @param earlierFile The credentials file that an earlier run of `quorate init` wrote. Its text is returned unchanged if it has the
- *   same settings.
+ * @param earlierFile The credentials file that an earlier run of `quorate init` wrote. Its text is returned
+ *   unchanged if it has the same settings.
  * @throws {CommandError} The file can't be read, or lacks that profile.
  */
 export async function readS3Credentials(credentialsFile: string, earlierFile: string): Promise<string> {
@@ -21,7 +21,9 @@ export async function readS3Credentials(credentialsFile: string, earlierFile: st
     throw new CommandError(`Can't read --s3-credentials: ${messageOf(cause)}.`, 1, { cause });
   });
   const [profile, earlierProfile] = await Promise.all(
-    [credentialsFile, earlierFile].map((filepath) => readS3Profile({ filepath, configFilepath: devNull }, "default")),
+    [credentialsFile, earlierFile].map((filepath) =>
+      readS3Profile({ filepath, configFilepath: devNull }, "default"),
+    ),
   );
   if (!profile?.["aws_access_key_id"] || !profile["aws_secret_access_key"])
     throw usageError(

@@ -13,7 +13,10 @@ interface EventsFlags extends OutputFlags {
 }
 
 const POLL_INTERVAL_MS = 1000;
-/** The cluster aggregates repeated events into one event with a count. With `--follow`, an event whose count has grown is printed again, but at most once in this interval. */
+/**
+ * The cluster aggregates repeated events into one event with a count. With `--follow`, an event whose count
+ * has grown is printed again, but at most once in this interval.
+ */
 const REPRINT_INTERVAL_MS = 60_000;
 
 /**
@@ -37,7 +40,12 @@ export function eventsCommand(): Command {
         const timeline = await client.inspection.events({ since: sinceEpochMs }).catch(explainIfEtcd);
         const { events } = timeline;
         if (flags.follow === true)
-          return followEvents(client, sinceEpochMs, events, isJson ? (event) => JSON.stringify(event) : eventLine);
+          return followEvents(
+            client,
+            sinceEpochMs,
+            events,
+            isJson ? (event) => JSON.stringify(event) : eventLine,
+          );
         if (isJson) stdout.write(textLines([JSON.stringify(timeline)]));
         else if (events.length === 0) stderr.write("The timeline has no such events.\n");
         else if (parseOutputFormat(flags.writeOut) === "table")

@@ -83,7 +83,12 @@ function failureLines(error: unknown): string[] {
  * Returns the lines of one `quorate top` screen. The tables have no borders, so that all of them fit into a
  * terminal.
  */
-function topLines(overview: Overview, details: OverviewDetails, rowsMax: number, sortOrder: LoadOrder): string[] {
+function topLines(
+  overview: Overview,
+  details: OverviewDetails,
+  rowsMax: number,
+  sortOrder: LoadOrder,
+): string[] {
   const { activity } = details;
   const { head, rows } = watcherTable(details);
   return [

@@ -59,7 +59,8 @@ export function usageCommand(): Command {
       const callOptions =
         (flags.timeout ?? flags.commandTimeout) === undefined ? { timeoutMs: USAGE_TIMEOUT_MS } : {};
       await withClient(flags, async (client) => {
-        // Request the status and the member list before the usage. These two calls have the short default timeout, so the command fails quickly if the cluster has no quorum.
+        // Request the status and the member list before the usage. These two calls have the short default
+        // timeout, so the command fails quickly if the cluster has no quorum.
         const [{ usedBytes = 0 }] = await Promise.all([client.status(), client.members()]);
         const rows = await withProgress(
           (seconds) => printIfTerminal(`The member is still counting its keys (${seconds} s).`),
@@ -89,7 +90,10 @@ export function usageCommand(): Command {
     });
 }
 
-/** Returns a note for below the usage table. The note says that there are no keys, or how many keys are in prefixes that the table doesn't show. */
+/**
+ * Returns a note for below the usage table. The note says that there are no keys, or how many keys are in
+ * prefixes that the table doesn't show.
+ */
 function omittedKeysLines([totalRow, ...subprefixRows]: readonly UsageRow[]): string[] {
   const { name, keys } = totalRow!;
   if (keys === 0) return [name === "" ? "There are no keys." : `No key begins with "${truncateText(name)}".`];

@@ -29,7 +29,9 @@ export function memberCommand(): Command {
 }
 
 /** Builds the subcommands `member add`, `remove`, `promote` and `update`. */
-export function memberChangeCommands(renderAddResult: typeof renderMemberAddition = renderMemberAddition): Command[] {
+export function memberChangeCommands(
+  renderAddResult: typeof renderMemberAddition = renderMemberAddition,
+): Command[] {
   return [
     memberAddCommand(renderAddResult),
     membershipChangeCommand(
@@ -113,7 +115,10 @@ function memberAddCommand(render: typeof renderMemberAddition): Command {
     });
 }
 
-/** Builds `quorate member recover`. The command works directly on the data directory of a stopped member, so it needs no broker. */
+/**
+ * Builds `quorate member recover`. The command works directly on the data directory of a stopped member, so
+ * it needs no broker.
+ */
 function recoverCommand(): Command {
   return new Command("recover")
     .description("let a member with corrupt data fetch its state from the others at its next start")
@@ -183,7 +188,10 @@ function parseMemberId(text: string): bigint {
   }
 }
 
-/** Builds `quorate member run`, which is also the default subcommand of `quorate member`. The flags are passed on unparsed, because the member has its own option parser. */
+/**
+ * Builds `quorate member run`, which is also the default subcommand of `quorate member`. The flags are passed
+ * on unparsed, because the member has its own option parser.
+ */
 function memberRunCommand(): Command {
   return new Command("run")
     .description(

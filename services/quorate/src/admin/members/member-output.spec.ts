@@ -52,7 +52,9 @@ describe("the output of member add", () => {
     cluster?: string,
   ): string => {
     const members = [...started.map((name, at) => memberOf(BigInt(at + 1), name)), member];
-    return Buffer.from(renderMemberAddition("new", { header, member, members, cluster }, "simple")).toString();
+    return Buffer.from(
+      renderMemberAddition("new", { header, member, members, cluster }, "simple"),
+    ).toString();
   };
 
   it("has a whole command for the start", () => {

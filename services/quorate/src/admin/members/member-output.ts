@@ -122,7 +122,11 @@ export type NamedAddition = MemberAddition & { readonly cluster?: string | undef
  * Formats the result of `member add`. The first line is the same as etcdctl's. The printed environment
  * variables are for starting a raft-node, which also needs the cluster name, a broker and a data directory.
  */
-export function renderMemberAddition(newMemberName: string, addition: NamedAddition, format: OutputFormat): Uint8Array {
+export function renderMemberAddition(
+  newMemberName: string,
+  addition: NamedAddition,
+  format: OutputFormat,
+): Uint8Array {
   const { header, member, members } = addition;
   if (format !== "simple") return renderMembershipChange(member.id, "", addition, format, member);
   return textLines([
@@ -215,7 +219,9 @@ export function renderMembershipChange(
         ...members.flatMap(memberFields),
       ]);
     case "simple":
-      return textLine(`Member ${paddedId(changedMemberId)} ${pastTenseVerb} cluster ${paddedId(header.clusterId)}`);
+      return textLine(
+        `Member ${paddedId(changedMemberId)} ${pastTenseVerb} cluster ${paddedId(header.clusterId)}`,
+      );
     case "table":
       return renderMembers(members, format, header);
   }
@@ -247,7 +253,10 @@ function statusJson(status: MemberStatus): JsonObject {
   });
 }
 
-/** Returns the status fields that Quorate has and etcd lacks. Each field is printed under its property name, so a new field of `MemberStatus` appears in the output automatically. */
+/**
+ * Returns the status fields that Quorate has and etcd lacks. Each field is printed under its property name,
+ * so a new field of `MemberStatus` appears in the output automatically.
+ */
 function quorateOnlyFields(status: MemberStatus): Field[] {
   return (Object.entries(status) as Field[]).filter(([name]) => !ETCDCTL_FIELDS.has(name));
 }

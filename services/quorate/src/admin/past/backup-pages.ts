@@ -19,14 +19,21 @@ import { isOwnPastState, findOwnPastHistories, type OwnPast } from "./own-past";
 /** The revision at which the keys were read. */
 export interface KeyPage {
   readonly revision: number;
-  /** Set if the user asked for the keys at a time instead of a revision: the highest revision that may have been written by that time. `undefined` if that revision is unknown. */
+  /**
+   * Set if the user asked for the keys at a time instead of a revision: the highest revision that may have
+   * been written by that time. `undefined` if that revision is unknown.
+   */
   readonly latestRevision?: number | undefined;
   readonly keyValues: readonly KeyValue[];
 }
 
 type Client = Pick<QuorateClient, "range" | "inspection">;
 
-/** The size of a sample of live keys. The sample is compared with a backup, to check that the backup is from this cluster. One sample is taken from the whole store, and another from the key range that the user selected. */
+/**
+ * The size of a sample of live keys. The sample is compared with a backup, to check that the backup is from
+ * this cluster. One sample is taken from the whole store, and another from the key range that the user
+ * selected.
+ */
 const LIVE_KEY_SAMPLE_SIZE = 50;
 
 /**
@@ -71,7 +78,10 @@ export async function* backupPages(
       check: checkOrigin,
       progress: rowProgress.progress,
     };
-    for await (const page of rangeInScratchDirectory(restoreRequest, { key: range.start, rangeEnd: range.end }))
+    for await (const page of rangeInScratchDirectory(restoreRequest, {
+      key: range.start,
+      rangeEnd: range.end,
+    }))
       yield {
         revision: point.revision,
         latestRevision: point.next?.revision,
@@ -112,10 +122,13 @@ export async function openOwnBackup(
     onHistories?.(ownPast);
     return ownPast;
   };
-  // It may be unknown which cluster this one was restored from. Then a backup can't be matched by its cluster id. The only evidence left is whether the backup agrees with a sample of the live keys.
+  // It may be unknown which cluster this one was restored from. Then a backup can't be matched by its cluster
+  // id. The only evidence left is whether the backup agrees with a sample of the live keys.
   const isRestoreSourceUnknown = lineage === undefined || lineage.hasUnknownSource === true;
   await using cleanupStack = new AsyncDisposableStack();
-  const restorePoint = cleanupStack.use(await openOwnRestorePoint(backupChoice, findOwnPast, isRestoreSourceUnknown));
+  const restorePoint = cleanupStack.use(
+    await openOwnRestorePoint(backupChoice, findOwnPast, isRestoreSourceUnknown),
+  );
   const ownPastHistories = findOwnPast(restorePoint.histories);
   const sampleUnchangedSinceBackup = (await sampleLiveKeys(range, client)).filter(
     ({ modRevision }) => modRevision <= restorePoint.point.revision,
@@ -178,9 +191,12 @@ async function openOwnRestorePoint(
 }
 
 /**
- * Returns a sample of live keys: some from the range, some from the whole store, and `extraKeys`. Keys that the user may not read are skipped.
+ * Returns a sample of live keys: some from the range, some from the whole store, and `extraKeys`. Keys that
+ * the user may not read are skipped.
  *
- * The sample shows whether a backup is from this cluster: such a backup contains every sampled key that hasn't changed since the backup. The comparison also detects a rollback of the cluster that no backup agent has noticed.
+ * The sample shows whether a backup is from this cluster: such a backup contains every sampled key that
+ * hasn't changed since the backup. The comparison also detects a rollback of the cluster that no backup agent
+ * has noticed.
  *
  * @param revision The revision at which the keys are read. 0 means the newest.
  */
@@ -191,8 +207,11 @@ export async function sampleLiveKeys(
   extraKeys: readonly Bytes[] = [],
 ): Promise<KeyValue[]> {
   const readSample = async (sampleRange: KeyRange): Promise<readonly KeyValue[]> =>
-    (await withRetries((options) => client.range(sampleRange, { ...options, revision, limit: LIVE_KEY_SAMPLE_SIZE })))
-      .keyValues;
+    (
+      await withRetries((options) =>
+        client.range(sampleRange, { ...options, revision, limit: LIVE_KEY_SAMPLE_SIZE }),
+      )
+    ).keyValues;
   const readsThatMayBeDenied = [everyKey(), ...extraKeys.map(exactly)].map(
     async (sampleRange) => (await ignoreErrorCode("PERMISSION_DENIED", readSample(sampleRange))) ?? [],
   );

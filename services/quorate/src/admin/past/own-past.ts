@@ -42,7 +42,10 @@ export function findOwnPastHistories(
   return pastHistories;
 }
 
-/** Returns true if a restore point is an earlier state of the running cluster, which means that it lies within one of `pastHistories`. */
+/**
+ * Returns true if a restore point is an earlier state of the running cluster, which means that it lies within
+ * one of `pastHistories`.
+ */
 export function isOwnPastState(pastHistories: readonly OwnPast[], { history, point }: RestorePlan): boolean {
   return pastHistories.some(
     (pastHistory) => pastHistory.history === history && point.revision <= pastHistory.revision,
@@ -59,7 +62,8 @@ function findSourceHistory(
     source.rollbacks === undefined
       ? historyOfCluster(histories, sourceCluster)
       : histories.find(
-          ({ lineage, branch }) => isSameCluster(lineage, sourceCluster) && branch.rollbacks === source.rollbacks,
+          ({ lineage, branch }) =>
+            isSameCluster(lineage, sourceCluster) && branch.rollbacks === source.rollbacks,
         );
   return history && { history, revision: source.revision };
 }

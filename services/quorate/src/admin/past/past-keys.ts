@@ -19,12 +19,19 @@ export interface PastKeys {
   /** The keys, in pages. There is at least one page. */
   readonly pages: AsyncIterable<KeyPage> | Iterable<KeyPage>;
   readonly warnings: readonly string[];
-  /** Messages for the user about selected keys that are missing from `pages`, for example because their values were compacted. The list is complete only after all pages have been read. */
+  /**
+   * Messages for the user about selected keys that are missing from `pages`, for example because their values
+   * were compacted. The list is complete only after all pages have been read.
+   */
   readonly gaps: string[];
-  /** The deleted keys, indexed by the key's bytes as a binary string. None of these keys exists now. Set only if the command undoes the last deletion. */
+  /**
+   * The deleted keys, indexed by the key's bytes as a binary string. None of these keys exists now. Set only
+   * if the command undoes the last deletion.
+   */
   readonly deletions?: ReadonlyMap<string, DeletedKey>;
   /**
-   * Reads the same selected keys at another revision. This is set because a time can't always be mapped to an exact revision, so the caller may have to check a later one.
+   * Reads the same selected keys at another revision. This is set because a time can't always be mapped to an
+   * exact revision, so the caller may have to check a later one.
    *
    * @throws {CommandError} That revision can't be read.
    */
@@ -35,7 +42,10 @@ export interface PastKeys {
 export interface PastRequest {
   readonly moment: Moment;
   readonly selection: KeySelection;
-  /** True if the user has named the backups with `--from`. If the cluster can map the requested time to a revision only roughly, the keys are then read from those backups instead. */
+  /**
+   * True if the user has named the backups with `--from`. If the cluster can map the requested time to a
+   * revision only roughly, the keys are then read from those backups instead.
+   */
   readonly hasBackups: boolean;
   /** True if only the backups may be read, and not the cluster's history. */
   readonly needsBackups: boolean;
@@ -49,7 +59,10 @@ export interface PastRequest {
 
 type Client = Pick<QuorateClient, "get" | "range" | "pages" | "inspection">;
 
-/** How precisely backups record the time at which a revision was written. The cluster's own mapping from a time to a revision counts as exact if it is at least this precise. */
+/**
+ * How precisely backups record the time at which a revision was written. The cluster's own mapping from a
+ * time to a revision counts as exact if it is at least this precise.
+ */
 const BACKUP_TIME_PRECISION_MS = 2000;
 /**
  * The retry settings for fetching the timestamp of the newest revision. A revision gets its timestamp within
@@ -143,11 +156,11 @@ export async function findRevisionInHistory(
       `There is no revision ${moment.revision} yet: the cluster is at ${currentRevision}.`,
     );
   }
-  const { before: lastRevisionBefore, after: firstRevisionAfter, isBeforeTimed } = await bisectRevisionsByTime(
-    currentRevision,
-    ({ latest }) => latest > moment.time,
-    client,
-  );
+  const {
+    before: lastRevisionBefore,
+    after: firstRevisionAfter,
+    isBeforeTimed,
+  } = await bisectRevisionsByTime(currentRevision, ({ latest }) => latest > moment.time, client);
   if (!isBeforeTimed) return undefined;
   const knownUntil =
     firstRevisionAfter > currentRevision
@@ -158,7 +171,10 @@ export async function findRevisionInHistory(
     : { revision: lastRevisionBefore };
 }
 
-/** Returns the last revision that may have been written at or before `time`. Returns `undefined` if the cluster has no timestamps for its revisions. */
+/**
+ * Returns the last revision that may have been written at or before `time`. Returns `undefined` if the
+ * cluster has no timestamps for its revisions.
+ */
 export async function latestRevisionAt(
   time: number,
   selection: KeySelection,
@@ -166,11 +182,12 @@ export async function latestRevisionAt(
 ): Promise<number | undefined> {
   const { revision: currentRevision } = await currentHeader(selection, client);
   for (let attempt = 1; ; attempt += 1) {
-    const { before: lastRevisionBefore, after: firstRevisionAfter, isBeforeTimed, isAfterTimed } = await bisectRevisionsByTime(
-      currentRevision,
-      ({ earliest }) => earliest > time,
-      client,
-    );
+    const {
+      before: lastRevisionBefore,
+      after: firstRevisionAfter,
+      isBeforeTimed,
+      isAfterTimed,
+    } = await bisectRevisionsByTime(currentRevision, ({ earliest }) => earliest > time, client);
     if (isAfterTimed) return lastRevisionBefore;
     if (!isBeforeTimed) return undefined;
     if (firstRevisionAfter > currentRevision || attempt === TIMESTAMP_RETRY.attempts) return currentRevision;

@@ -49,7 +49,10 @@ export class ScratchFile implements Disposable {
     this.#fileDescriptor = undefined;
   }
 
-  /** Encrypts or decrypts the bytes at `position` of the file. In AES counter mode, both are the same operation. */
+  /**
+   * Encrypts or decrypts the bytes at `position` of the file. In AES counter mode, both are the same
+   * operation.
+   */
   #applyCipher(bytes: Uint8Array, position: number): Uint8Array {
     const counterBlock = new Uint8Array(AES_BLOCK_BYTES);
     writeUint64(counterBlock, 8, Math.floor(position / AES_BLOCK_BYTES));

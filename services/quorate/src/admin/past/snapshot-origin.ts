@@ -1,11 +1,17 @@
 /**
  * The evidence for deciding whether an etcd snapshot is an earlier state of the running cluster.
  *
- * Ids can't decide this. A snapshot has no cluster id, and a restore would change that id anyway. All members may have been replaced since the snapshot. And two clusters with the same peer URLs have the same member ids.
+ * Ids can't decide this. A snapshot has no cluster id, and a restore would change that id anyway. All members
+ * may have been replaced since the snapshot. And two clusters with the same peer URLs have the same member
+ * ids.
  *
- * So the data decide. A Kubernetes cluster is identified by the UID of its namespace `kube-system`. A clone has the same UID, so the snapshot must also contain a sample of the live keys, with the same values and revisions. The sample always includes the newest writes before the snapshot that the cluster still has, because two clones differ in every write since they diverged.
+ * So the data decide. A Kubernetes cluster is identified by the UID of its namespace `kube-system`. A clone
+ * has the same UID, so the snapshot must also contain a sample of the live keys, with the same values and
+ * revisions. The sample always includes the newest writes before the snapshot that the cluster still has,
+ * because two clones differ in every write since they diverged.
  *
- * Without a UID, equal keys are weak evidence: the same script may have written them to two clusters. The snapshot and the cluster must then also have a member in common.
+ * Without a UID, equal keys are weak evidence: the same script may have written them to two clusters. The
+ * snapshot and the cluster must then also have a member in common.
  */
 import { binaryString, equalBytes, hexId } from "@quorate/base";
 import { everyKey, type KeyRange, type KeyValue, type QuorateClient } from "@quorate/client";
@@ -135,7 +141,10 @@ function lastKnownWriteRevision({ createRevision, modRevision }: KeyValue, maxRe
   return modRevision <= maxRevision ? modRevision : createRevision;
 }
 
-/** Returns the keys of the range that were written last, counting only writes at or before `maxRevision`. The range is read at `readRevision`. */
+/**
+ * Returns the keys of the range that were written last, counting only writes at or before `maxRevision`. The
+ * range is read at `readRevision`.
+ */
 async function newestKeys(
   maxRevision: number,
   readRevision: number,
@@ -143,7 +152,11 @@ async function newestKeys(
   client: Client,
 ): Promise<Uint8Array[]> {
   let newestKeyValues: KeyValue[] = [];
-  for await (const page of client.pages(range, { revision: readRevision, keysOnly: true, timeoutMs: CALL_TIMEOUT_MS }))
+  for await (const page of client.pages(range, {
+    revision: readRevision,
+    keysOnly: true,
+    timeoutMs: CALL_TIMEOUT_MS,
+  }))
     newestKeyValues = [
       ...newestKeyValues,
       ...page.keyValues.filter(({ createRevision }) => createRevision <= maxRevision),

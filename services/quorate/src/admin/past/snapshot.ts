@@ -142,5 +142,7 @@ async function unzip(path: string, scratchFile: ScratchFile): Promise<ScratchFil
 export function isSelected(key: Uint8Array, { range: { start, end }, has }: KeySelection): boolean {
   if (end === undefined) return equalBytes(key, start);
   const hasNoUpperBound = end.length <= 1 && !end[0];
-  return compareBytes(key, start) >= 0 && (hasNoUpperBound || compareBytes(key, end) < 0) && (has?.(key) ?? true);
+  return (
+    compareBytes(key, start) >= 0 && (hasNoUpperBound || compareBytes(key, end) < 0) && (has?.(key) ?? true)
+  );
 }

@@ -13,7 +13,10 @@ import { queueNamed, warnIfMissing } from "./named-queue";
 
 /** Describes how a command changes the queue jobs that the user has named. */
 interface JobsChange {
-  /** The name under which the number of changed jobs is reported, such as `cancelled`. It is both a field of the JSON output and the label of the progress line. */
+  /**
+   * The name under which the number of changed jobs is reported, such as `cancelled`. It is both a field of
+   * the JSON output and the label of the progress line.
+   */
   readonly field: string;
   readonly formatSummary: (count: number) => string;
   /** The job states that allow this change, as text for the error message. */

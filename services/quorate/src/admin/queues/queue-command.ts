@@ -31,7 +31,9 @@ export function queueCommand(): Command {
     .addCommand(rescheduleCommand())
     .addCommand(retryCommand())
     .addCommand(deleteDeadCommand())
-    .addCommand(pauseOrResumeCommand("pause").description("stop workers from taking jobs; running jobs finish"))
+    .addCommand(
+      pauseOrResumeCommand("pause").description("stop workers from taking jobs; running jobs finish"),
+    )
     .addCommand(pauseOrResumeCommand("resume").description("let the workers of a paused queue go on"));
 }
 

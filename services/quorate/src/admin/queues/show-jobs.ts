@@ -36,10 +36,12 @@ export function jobsCommand(): Command {
         const queue = queueNamed(queueName, client);
         const { jobs, next: nextPageCursor } = await queue.list(state, { after, limit });
         if (jobs.length === 0) warnIfMissing(queueName, await queue.counts());
-        if (isJson) return void process.stdout.write(jsonLine({ jobs: jobs.map(jobToJson), next: nextPageCursor }));
+        if (isJson)
+          return void process.stdout.write(jsonLine({ jobs: jobs.map(jobToJson), next: nextPageCursor }));
         const noJobsText = `The queue ${queueName} has no ${after === undefined ? "" : "more "}${state} jobs.`;
         process.stdout.write(jobs.length === 0 ? textLine(noJobsText) : jobTable(state, jobs));
-        if (nextPageCursor !== undefined) process.stdout.write(textLine(`The next page: --after ${shellQuote(nextPageCursor)}`));
+        if (nextPageCursor !== undefined)
+          process.stdout.write(textLine(`The next page: --after ${shellQuote(nextPageCursor)}`));
       });
     });
 }
@@ -144,12 +146,14 @@ async function printDeadJobs(
   for await (const job of queue.dead()) {
     hasMore = jobs.length === limit;
     if (hasMore) break;
-    // Several dead jobs may have the same custom id (the id that the application chose). Other commands take a custom id to mean the oldest of these jobs. So each later job is shown with its unique id instead.
+    // Several dead jobs may have the same custom id (the id that the application chose). Other commands take
+    // a custom id to mean the oldest of these jobs. So each later job is shown with its unique id instead.
     jobs.push({ ...deadJobFields(job, isJson), ...(seenIds.has(job.id) && { id: job.uniqueId }) });
     seenIds.add(job.id);
   }
   if (isJson) return void process.stdout.write(jsonLine({ jobs, more: hasMore }));
-  if (jobs.length === 0) return void process.stdout.write(textLine(`The queue ${queueName} has no dead jobs.`));
+  if (jobs.length === 0)
+    return void process.stdout.write(textLine(`The queue ${queueName} has no dead jobs.`));
   const rows = jobs.map((job) => Object.values(job).map((field) => `${field ?? ""}`));
   process.stdout.write(table(["ID", "GIVEN UP", "ATTEMPTS", "REASON", "PAYLOAD"], rows));
   if (hasMore) process.stdout.write(textLine("There are more. A higher --limit shows them."));

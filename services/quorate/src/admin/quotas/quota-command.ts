@@ -58,7 +58,8 @@ function quotaSubcommand(name: string, action: QuotaAction): Command {
   command.on("option:user", (user: string) => userFlagValues.push(user));
   return command.action((prefix: Uint8Array | undefined) => {
     const { owner, login } = ownerAndLogin(prefix, userFlagValues);
-    // Overwrite the command's `user` option with the login, without the quota's owner. The code that prints advice after a failure reads that option too.
+    // Overwrite the command's `user` option with the login, without the quota's owner. The code that prints
+    // advice after a failure reads that option too.
     return action(owner, command.setOptionValue("user", login).opts());
   });
 }

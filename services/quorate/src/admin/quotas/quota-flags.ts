@@ -38,7 +38,9 @@ export const LIMIT_FLAGS: Readonly<Record<QuotaLimitName, LimitFlagDefinition>> 
 const QUOTA_LIMIT_VALUE_MAX = 2 ** 50;
 
 /**
- * Determines whose quota the command is about (the owner), and which user logs in to the cluster. `--user` can name either of them, and so may be given twice. If no key prefix is given, the last `--user` value without a password is the owner.
+ * Determines whose quota the command is about (the owner), and which user logs in to the cluster. `--user`
+ * can name either of them, and so may be given twice. If no key prefix is given, the last `--user` value
+ * without a password is the owner.
  *
  * @param userFlagValues All values of `--user`.
  * @throws {CommandError} The prefix is empty.
@@ -69,7 +71,9 @@ export function ownerAndLogin(
  */
 export function parseLimits(owner: QuotaOwner, flags: LimitFlags): QuotaLimits {
   const ownerKind = "user" in owner ? "user" : "prefix";
-  const applicableLimits = QUOTA_LIMIT_NAMES.filter((name) => LIMIT_FLAGS[name].appliesTo.includes(ownerKind));
+  const applicableLimits = QUOTA_LIMIT_NAMES.filter((name) =>
+    LIMIT_FLAGS[name].appliesTo.includes(ownerKind),
+  );
   const applicableFlagsHint = `A ${ownerKind} has ${applicableLimits.map((name) => `--${name}`).join(", ")}.`;
   const givenLimits = QUOTA_LIMIT_NAMES.filter((name) => flags[QUOTA_LIMITS[name]] !== undefined);
   if (givenLimits.length === 0) throw usageError(`A quota needs a limit. ${applicableFlagsHint}`);

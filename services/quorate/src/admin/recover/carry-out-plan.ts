@@ -34,11 +34,18 @@ import { RECOVERY_NEXT_STEPS_TEXT, printLines } from "./plan-lines";
 import { logLockHolder } from "./survey";
 import { deleteWitnessObjects } from "./witness-lines";
 
-/** Carries out `quorate recover --keep`, which ends a split brain. The side to which this machine's member belongs stays the cluster, and the other side's members join it. */
+/**
+ * Carries out `quorate recover --keep`, which ends a split brain. The side to which this machine's member
+ * belongs stays the cluster, and the other side's members join it.
+ */
 export async function keepSide(plan: KeepPlan): Promise<void> {
   const dataDir = dataDirectoryHandle(plan.directory.path);
   const wasMemberRunning = logLockHolder(dataDir.directory) !== undefined;
-  await finishRecovery(dataDir, storeInPlaceIntent(dataDir, createKeepIntent(plan, Date.now())), wasMemberRunning);
+  await finishRecovery(
+    dataDir,
+    storeInPlaceIntent(dataDir, createKeepIntent(plan, Date.now())),
+    wasMemberRunning,
+  );
   printLines("Kept: the members of the other side join this one once they reach this member.");
 }
 
@@ -61,7 +68,9 @@ export async function makeNewCluster(
   const expectedOutcome = restoreIntent
     ? await storeRestoreIntent(plan, restoreIntent, backup)
     : storeInPlaceIntent(dataDir, createInPlaceIntent(plan, clusterId, Date.now()));
-  // Delete the old cluster's objects in the witness store before waiting for the recovery to finish. The operator may interrupt the wait, and a second run of the command only resumes the recovery, without deleting them.
+  // Delete the old cluster's objects in the witness store before waiting for the recovery to finish. The
+  // operator may interrupt the wait, and a second run of the command only resumes the recovery, without
+  // deleting them.
   printLines(...(await deleteWitnessObjects(plan.survey, plan.clone !== undefined)));
   await finishRecovery(dataDir, expectedOutcome, wasMemberRunning);
   const quarantinePath = restoreIntent && join(dataDir.directory, restoreIntent.aside);
@@ -75,7 +84,10 @@ export async function makeNewCluster(
   );
 }
 
-/** Records in the data directory that its member must become the new cluster, with the data that it has. Returns the outcome that shows that this has happened. */
+/**
+ * Records in the data directory that its member must become the new cluster, with the data that it has.
+ * Returns the outcome that shows that this has happened.
+ */
 function storeInPlaceIntent(
   { nodeDir }: DataDirectoryHandle,
   recoveryIntent: RecoveryIntent,
@@ -115,7 +127,10 @@ function buildRestoreIntent(
   };
 }
 
-/** Stores the record of a recovery in the data directory. If the chosen copy is a backup or quarantined data, also prepares the restored data there. */
+/**
+ * Stores the record of a recovery in the data directory. If the chosen copy is a backup or quarantined data,
+ * also prepares the restored data there.
+ */
 async function storeRestoreIntent(
   { directory: { path }, chosen: chosenCopy }: NewClusterPlan,
   recoveryIntent: RestoreRecoveryIntent,

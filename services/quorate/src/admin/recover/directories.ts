@@ -42,7 +42,10 @@ export function resolveDataDirectories(dataDirFlags: readonly string[] | undefin
   );
 }
 
-/** If the command runs as root, switches to the user who owns the data directories. That user can change the files in them, and the paths that those files name. So it would be unsafe to open any of them as root. */
+/**
+ * If the command runs as root, switches to the user who owns the data directories. That user can change the
+ * files in them, and the paths that those files name. So it would be unsafe to open any of them as root.
+ */
 export async function becomeOwnerOfAll(
   directories: readonly string[],
   flags: Parameters<typeof becomeServiceUser>[1],
@@ -76,6 +79,7 @@ export function findWitnessS3Files(directory: string): S3Files | undefined {
   try {
     return readSources(directory).witnessFiles;
   } catch {
-    return undefined; // The file that `readSources` reads is unreadable. `knownTargets` has already reported that.
+    // The file that `readSources` reads is unreadable. `knownTargets` has already reported that.
+    return undefined;
   }
 }

@@ -50,13 +50,19 @@ export async function findBackups(
     const matchingKnownTarget = targets.find(({ target }) => target === canonicalAddress);
     const [targetWithHighestRevision] = targets.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
     const knownKeyFile = (matchingKnownTarget ?? targetWithHighestRevision)?.encryptionKeyFile;
-    // The `--from` store may be a copy of any known backup target. So its backups should reach the highest revision that is recorded for those targets.
+    // The `--from` store may be a copy of any known backup target. So its backups should reach the highest
+    // revision that is recorded for those targets.
     const expectedTarget = targetWithHighestRevision && {
       ...targetWithHighestRevision,
       s3Files: matchingKnownTarget?.s3Files,
     };
     const readBackups = (encryptionKeyFile?: string): Promise<FoundBackup[]> =>
-      findBackupsInTarget({ ...expectedTarget, target: from, encryptionKeyFile }, directories, flags, cleanupStack);
+      findBackupsInTarget(
+        { ...expectedTarget, target: from, encryptionKeyFile },
+        directories,
+        flags,
+        cleanupStack,
+      );
     // The store may hold a copy of the known, encrypted backups, or other backups that are not encrypted. So
     // try the known encryption key first, and then no key.
     const shouldTryKnownKey =
@@ -73,10 +79,12 @@ export async function findBackups(
   }
   const results: FoundBackup[] = unreadableSources.map((gap) => ({ gap }));
   for (const target of targets) {
-    const backups = await findBackupsInTarget(target, directories, flags, cleanupStack).catch((error: unknown) => {
-      if (needsHistoryChoice(error)) throw error;
-      return [describeUnreadableTarget(target, error)];
-    });
+    const backups = await findBackupsInTarget(target, directories, flags, cleanupStack).catch(
+      (error: unknown) => {
+        if (needsHistoryChoice(error)) throw error;
+        return [describeUnreadableTarget(target, error)];
+      },
+    );
     pushAll(results, backups);
   }
   return results.length > 0
@@ -104,7 +112,11 @@ function describeUnreadableTarget({ target, revision }: KnownTarget, error: unkn
   return { gap: { name: BACKUP_COPY_NAME, why: reason, howToRead } };
 }
 
-/** Returns the newest backup in a backup target. That backup may have been made by a clone of the cluster, which writes to the same target. In that case the result also has the newest backup of the local cluster, whose data are in `directories`. */
+/**
+ * Returns the newest backup in a backup target. That backup may have been made by a clone of the cluster,
+ * which writes to the same target. In that case the result also has the newest backup of the local cluster,
+ * whose data are in `directories`.
+ */
 async function findBackupsInTarget(
   target: KnownTarget,
   directories: readonly string[],
@@ -128,20 +140,27 @@ async function findBackupsInTarget(
     ...(encryptionKeyFile && { encryptionKeyFile }),
   };
   const unreadableBackups: FoundBackup[] = [];
-  const newestBackup = await openBackup(BACKUP_COPY_NAME, backupChoice, cleanupStack, localCluster).catch((error: unknown) => {
-    const plannerError = error instanceof CommandError ? error.cause : undefined;
-    const fallbackPlan =
-      plannerError instanceof PointUnavailableError ? plannerError.alternatives.at(-1) : undefined;
-    if (fallbackPlan === undefined || backup !== undefined) throw error;
-    const { message: reason, doubt } = plannerError as PointUnavailableError;
-    const howToRead =
-      `${reason}. Give complete backups with --from, or their key with --encryption-key-file. ` +
-      `To take revision ${fallbackPlan.point.revision} of these, run \`${commandWithPointFlags(fallbackPlan)}\`.`;
-    unreadableBackups.push({
-      gap: { name: `newer-${BACKUP_COPY_NAME}`, why: reason, howToRead, highestRevision: doubt?.highestRevision },
-    });
-    return openBackup(BACKUP_COPY_NAME, { ...backupChoice, backup: fallbackPlan.point.id }, cleanupStack);
-  });
+  const newestBackup = await openBackup(BACKUP_COPY_NAME, backupChoice, cleanupStack, localCluster).catch(
+    (error: unknown) => {
+      const plannerError = error instanceof CommandError ? error.cause : undefined;
+      const fallbackPlan =
+        plannerError instanceof PointUnavailableError ? plannerError.alternatives.at(-1) : undefined;
+      if (fallbackPlan === undefined || backup !== undefined) throw error;
+      const { message: reason, doubt } = plannerError as PointUnavailableError;
+      const howToRead =
+        `${reason}. Give complete backups with --from, or their key with --encryption-key-file. ` +
+        `To take revision ${fallbackPlan.point.revision} of these, run \`${commandWithPointFlags(fallbackPlan)}\`.`;
+      unreadableBackups.push({
+        gap: {
+          name: `newer-${BACKUP_COPY_NAME}`,
+          why: reason,
+          howToRead,
+          highestRevision: doubt?.highestRevision,
+        },
+      });
+      return openBackup(BACKUP_COPY_NAME, { ...backupChoice, backup: fallbackPlan.point.id }, cleanupStack);
+    },
+  );
   const ownHistory = localCluster && historyOfCluster(newestBackup.point.histories, localCluster);
   if ((backup ?? history) !== undefined || ownHistory === newestBackup.point.history)
     return [newestBackup, ...unreadableBackups];
@@ -169,7 +188,12 @@ function readClusterIdentity(
   return clusterId === undefined ? undefined : { clusterId, mark: lineage?.mark, name: identity?.cluster };
 }
 
-/** Chooses the backup history (the backups of one cluster) that the recovery compares with the data on disk. Normally this is the newest history. If several clusters wrote backups at the same time, it is the history of the cluster whose data are on disk. If that cluster has been replaced, it is the history of its successor. */
+/**
+ * Chooses the backup history (the backups of one cluster) that the recovery compares with the data on disk.
+ * Normally this is the newest history. If several clusters wrote backups at the same time, it is the history
+ * of the cluster whose data are on disk. If that cluster has been replaced, it is the history of its
+ * successor.
+ */
 function chooseHistory(
   histories: readonly History<Manifest>[],
   localCluster: ClusterIdentity | undefined,
@@ -194,7 +218,9 @@ async function openBackup(
   );
   const manifest = restorePoint.point.chain.at(-1)!;
   const { revision, index, createdAt } = restorePoint.point;
-  // The manifest has only the Raft term of the backup's last entry. A restore point may lie before that entry, if the backup was merged from segments of a continuous backup. The term must then be read from the data.
+  // The manifest has only the Raft term of the backup's last entry. A restore point may lie before that
+  // entry, if the backup was merged from segments of a continuous backup. The term must then be read from the
+  // data.
   const term =
     index === manifest.appliedIndex
       ? manifest.appliedTerm

@@ -22,7 +22,10 @@ const POLL_INTERVAL_MS = 200;
 export interface ExpectedOutcome {
   /** The id of the new cluster. */
   readonly clusterId: bigint;
-  /** When the operator confirmed the recovery, if it uses the member's data in place. 0 if it restores another copy. */
+  /**
+   * When the operator confirmed the recovery, if it uses the member's data in place. 0 if it restores another
+   * copy.
+   */
   readonly intentTime: number;
 }
 
@@ -33,7 +36,9 @@ export function hasPendingRecovery({ directory, nodeDir }: DataDirectoryHandle):
 /**
  * Carries out a recovery that has been confirmed and recorded in a data directory.
  *
- * A running member notices that record, restarts, and does the recovery itself. This function leaves the work to the member, because the member would exit if this process had locked its Raft log. The function does the recovery only if the member doesn't come back.
+ * A running member notices that record, restarts, and does the recovery itself. This function leaves the work
+ * to the member, because the member would exit if this process had locked its Raft log. The function does the
+ * recovery only if the member doesn't come back.
  */
 export async function finishRecovery(
   dataDir: DataDirectoryHandle,
@@ -46,7 +51,8 @@ export async function finishRecovery(
   for (let waitedMs = 0; hasPendingRecovery(dataDir); await pause(POLL_INTERVAL_MS)) {
     memberDownMs = logLockHolder(directory) === undefined ? memberDownMs + POLL_INTERVAL_MS : 0;
     let attemptOutcome;
-    if (readRestoreIntent(directory)) attemptOutcome = await applyRestoreIntent(directory).catch(rethrowRecoveryError);
+    if (readRestoreIntent(directory))
+      attemptOutcome = await applyRestoreIntent(directory).catch(rethrowRecoveryError);
     else if (memberDownMs < RESTART_TIMEOUT_MS) attemptOutcome = "locked" as const;
     else attemptOutcome = await recoverInPlace(dataDir).catch(rethrowRecoveryError);
     if (typeof attemptOutcome === "object" && attemptOutcome.obstacle !== undefined)

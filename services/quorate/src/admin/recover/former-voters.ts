@@ -3,8 +3,13 @@ import { readExpectedVoters, writeExpectedVoters } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
 
 /** Records the number of voters that the recovered cluster should get back. */
-export function recordFormerVoters(dataDir: DataDirectoryHandle, clusterId: bigint, voterCount: number): void {
-  // An earlier recovery may have created a cluster that still waits for voters. Store the count under that cluster's id too. Then its missing voters are still reported if this recovery fails.
+export function recordFormerVoters(
+  dataDir: DataDirectoryHandle,
+  clusterId: bigint,
+  voterCount: number,
+): void {
+  // An earlier recovery may have created a cluster that still waits for voters. Store the count under that
+  // cluster's id too. Then its missing voters are still reported if this recovery fails.
   const earlierVoterCount = expectedVoterCount(dataDir);
   const clusterIds =
     earlierVoterCount === undefined ? [clusterId] : [clusterId, readAnchor(dataDir.nodeDir)!.clusterId];

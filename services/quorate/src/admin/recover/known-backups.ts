@@ -24,12 +24,17 @@ export async function knownTargets(
       return readSources(directory).backups;
     } catch (error) {
       const reason = `the note of where they are can't be read in ${directory}: ${messageOf(error)}`;
-      unreadableSources.push({ name: BACKUP_COPY_NAME, why: reason, howToRead: "Say with --from where the backups are." });
+      unreadableSources.push({
+        name: BACKUP_COPY_NAME,
+        why: reason,
+        howToRead: "Say with --from where the backups are.",
+      });
       return [];
     }
   });
   const installedMember = readableMember();
-  const installedBackupSettings = installedMember && directories.includes(installedMember.dataDir) ? installedMember.backups : undefined;
+  const installedBackupSettings =
+    installedMember && directories.includes(installedMember.dataDir) ? installedMember.backups : undefined;
   const installedTarget = installedBackupSettings && {
     ...installedBackupSettings,
     target: await resolveStoreAddress(installedBackupSettings.target, installedBackupSettings.s3Files),
@@ -47,7 +52,9 @@ export async function knownTargets(
     ...(isInstalledTargetInUse && !targetFromAgent ? [installedTarget] : []),
   ];
   const targets = [...Map.groupBy(allTargets, ({ target }) => target).values()].map((entriesOfSameTarget) => {
-    const [targetWithHighestRevision] = entriesOfSameTarget.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
+    const [targetWithHighestRevision] = entriesOfSameTarget.toSorted(
+      (a, b) => (b.revision ?? 0) - (a.revision ?? 0),
+    );
     const keyFiles = entriesOfSameTarget.flatMap(({ encryptionKeyFile }) => encryptionKeyFile ?? []);
     return {
       ...targetWithHighestRevision!,

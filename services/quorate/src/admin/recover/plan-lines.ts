@@ -75,7 +75,11 @@ function otherSideLossText({ clusterId }: Ancestor, revisionsText: string): stri
   );
 }
 
-/** Returns a phrase that says which revisions only the other side of a split brain has, such as "after revision 42". If the other side is the older cluster, these are the revisions after the two sides diverged. Otherwise they are all revisions since the recovery that created the other side. */
+/**
+ * Returns a phrase that says which revisions only the other side of a split brain has, such as "after
+ * revision 42". If the other side is the older cluster, these are the revisions after the two sides diverged.
+ * Otherwise they are all revisions since the recovery that created the other side.
+ */
 function describeOtherSideRevisions(
   otherSide: Ancestor,
   ownLineage: Lineage,

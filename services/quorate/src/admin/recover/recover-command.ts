@@ -17,7 +17,12 @@ import { confirm } from "../../terminal/confirm";
 import { parsePositiveCount } from "../../terminal/whole-number";
 import { HISTORY_HELP } from "../restore/restore-flags";
 import { keepSide, makeNewCluster } from "./carry-out-plan";
-import { becomeOwnerOfAll, resolveDataDirectories, readRecoveryDirectory, findWitnessS3Files } from "./directories";
+import {
+  becomeOwnerOfAll,
+  resolveDataDirectories,
+  readRecoveryDirectory,
+  findWitnessS3Files,
+} from "./directories";
 import { findBackups, type BackupFlags, type FoundBackup } from "./find-backups";
 import { finishRecovery } from "./finish-recovery";
 import { setExpectedVoters } from "./former-voters";
@@ -174,7 +179,8 @@ class RecoveryRunner {
   #printSurveyAndPlan({ survey, plan }: RecoveryStep): void {
     if (survey !== undefined && !this.#printedSurveysAndPlans.has(survey)) printLines(...surveyLines(survey));
     if (plan !== undefined && !this.#printedSurveysAndPlans.has(plan)) printLines(...planLines(plan));
-    for (const surveyOrPlan of [survey, plan]) if (surveyOrPlan !== undefined) this.#printedSurveysAndPlans.add(surveyOrPlan);
+    for (const surveyOrPlan of [survey, plan])
+      if (surveyOrPlan !== undefined) this.#printedSurveysAndPlans.add(surveyOrPlan);
   }
 
   async #gatherResponses(query: RecoveryQuery): Promise<RecoveryResponses> {

@@ -93,7 +93,11 @@ function clusterStillAliveText(signOfLife: SignOfLife, hasKeepFlag: boolean): st
   );
 }
 
-/** Returns the error text for a recovery that couldn't read a replica, a backup or the witness. The unreadable source may have newer data than the copy that the recovery would use. So the operator must name that copy explicitly with `--use`. */
+/**
+ * Returns the error text for a recovery that couldn't read a replica, a backup or the witness. The unreadable
+ * source may have newer data than the copy that the recovery would use. So the operator must name that copy
+ * explicitly with `--use`.
+ */
 function useFlagRequiredText(remedy: string, chosenCopyName: string): string {
   return `Nothing was changed. ${remedy} To go on with what was found, give --use ${shellQuote(chosenCopyName)}.`;
 }

@@ -35,7 +35,10 @@ export async function readStoppedCopy(
   });
 }
 
-/** Reads the quarantined data in a data directory, which are earlier data that the member has set aside. They may be the only copy left, if the data that replaced them were lost soon afterwards. */
+/**
+ * Reads the quarantined data in a data directory, which are earlier data that the member has set aside. They
+ * may be the only copy left, if the data that replaced them were lost soon afterwards.
+ */
 export async function readQuarantined(dataDir: string): Promise<SurveyResponse[]> {
   const nodeDirs = [
     dataDirectoryHandle(dataDir).nodeDir,
@@ -56,7 +59,12 @@ export async function readQuarantined(dataDir: string): Promise<SurveyResponse[]
       const quarantineDetails = { directory, name: copy.name, cluster, memberId };
       results.push({
         ...otherResponseFields,
-        copy: { ...copy, name: displayName, where: `quarantined in ${directory}`, quarantined: quarantineDetails },
+        copy: {
+          ...copy,
+          name: displayName,
+          where: `quarantined in ${directory}`,
+          quarantined: quarantineDetails,
+        },
       });
     } catch (error) {
       results.push({

@@ -30,7 +30,11 @@ import { describeRunningCopy } from "../running-copy";
 import { readQuarantined, readStoppedCopy } from "./stopped-copies";
 
 const REQUEST_TIMEOUT_MS = 2000;
-/** How long a running member may take to collect the status of all members for `quorate recover`. The request is left in the member's data directory, which the member polls only between other checks. The member then waits for the members that are down. */
+/**
+ * How long a running member may take to collect the status of all members for `quorate recover`. The request
+ * is left in the member's data directory, which the member polls only between other checks. The member then
+ * waits for the members that are down.
+ */
 const MEMBER_SURVEY_TIMEOUT_MS = 8000;
 
 /**
@@ -38,7 +42,8 @@ const MEMBER_SURVEY_TIMEOUT_MS = 8000;
  * queries the members that are reachable through the local members' brokers. Finally queries all remaining
  * members at their own addresses.
  *
- * @param ignoresOtherClusters If true, running members of another cluster don't count as evidence that this cluster still runs.
+ * @param ignoresOtherClusters If true, running members of another cluster don't count as evidence that this
+ *   cluster still runs.
  */
 export async function surveyClusterCopies(
   directories: readonly string[],
@@ -60,7 +65,8 @@ export async function surveyClusterCopies(
   const quarantinedResponses: SurveyResponse[] = [];
   for (const directory of directories) pushAll(quarantinedResponses, await readQuarantined(directory));
   const localCopy = inUseResponses.find(({ members }) => members?.length)?.copy;
-  // If the cluster uses external brokers, its members don't listen at peer URLs, so they can't be queried directly. `surveyDirectory` has already queried them through those brokers.
+  // If the cluster uses external brokers, its members don't listen at peer URLs, so they can't be queried
+  // directly. `surveyDirectory` has already queried them through those brokers.
   const usesExternalBrokers =
     localCopy?.directory !== undefined && memberLogin(localCopy.directory) === undefined;
   const queryMember = async (member: KnownMember): Promise<SurveyResponse> =>
@@ -108,10 +114,12 @@ async function surveyDirectory(directory: string, flags: ConnectionFlags): Promi
   // members without an etcd user or a client certificate.
   const brokerLogin = memberLogin(directory, "admin", "inner");
   const lockHolderPid = logLockHolder(directory);
-  const [statusViaBroker] = (brokerLogin && (await requestNodeStatuses(brokerLogin, [memberId]).catch(() => []))) ?? [];
+  const [statusViaBroker] =
+    (brokerLogin && (await requestNodeStatuses(brokerLogin, [memberId]).catch(() => []))) ?? [];
   if (statusViaBroker !== undefined || lockHolderPid !== undefined) {
     const memberSurvey = await requestSurvey(nodeDir, MEMBER_SURVEY_TIMEOUT_MS).catch(() => undefined);
-    // `requestSurvey` reaches the member through its data directory. A member that is too busy or has a full disk may not answer. In that case, query all members through that member's broker.
+    // `requestSurvey` reaches the member through its data directory. A member that is too busy or has a full
+    // disk may not answer. In that case, query all members through that member's broker.
     const statusesViaBroker =
       memberSurvey || !statusViaBroker
         ? []
@@ -152,7 +160,9 @@ async function surveyDirectory(directory: string, flags: ConnectionFlags): Promi
     };
     return [
       stoppedCopy,
-      ...(memberLogin(directory) === undefined ? await queryExternalBrokers(stoppedCopy, memberRecord, flags) : []),
+      ...(memberLogin(directory) === undefined
+        ? await queryExternalBrokers(stoppedCopy, memberRecord, flags)
+        : []),
     ];
   } catch (error) {
     const howToReadAdvice = `The data in ${directory} may have more. Run the command as root, with the member's build and with room on that disk.`;
@@ -169,7 +179,11 @@ async function surveyDirectory(directory: string, flags: ConnectionFlags): Promi
   }
 }
 
-/** Returns true if the error from reading a member's data suggests that the data are still intact. That holds for an OS error and for an unsupported storage format, but not for corruption. RocksDB reports OS errors only as text, so they are recognized by their message. */
+/**
+ * Returns true if the error from reading a member's data suggests that the data are still intact. That holds
+ * for an OS error and for an unsupported storage format, but not for corruption. RocksDB reports OS errors
+ * only as text, so they are recognized by their message.
+ */
 function mayBeIntact(error: unknown): boolean {
   return (
     error instanceof StorageFormatError ||
@@ -221,7 +235,8 @@ async function queryRetiredCopy(
   { id, name }: KnownMember,
   directories: readonly string[],
 ): Promise<SurveyResponse | undefined> {
-  // Log in as the broker's backup user. Of the users that the command line can use, only this one may publish to a member's extension subjects, such as `RETIRED_COPY`.
+  // Log in as the broker's backup user. Of the users that the command line can use, only this one may publish
+  // to a member's extension subjects, such as `RETIRED_COPY`.
   for (const login of directories.flatMap((directory) => memberLogin(directory, "backup", "inner") ?? [])) {
     await using broker = await BrokerConnection.open(login, "backup").catch(() => undefined);
     if (broker === undefined) continue;
@@ -255,7 +270,9 @@ async function queryAtAddresses(
 ): Promise<SurveyResponse> {
   if (!(await isAnyListening(peerUrls)))
     return { gap: { name, memberId: id, why: `nothing answers at ${peerUrls.join()}` } };
-  // The member's client URLs are unknown. This happens if the member list comes from a stopped member's data, and this member first started later. Such members may form a live cluster, so report this member as possibly running.
+  // The member's client URLs are unknown. This happens if the member list comes from a stopped member's data,
+  // and this member first started later. Such members may form a live cluster, so report this member as
+  // possibly running.
   if (clientUrls.length === 0)
     return {
       gap: { name, memberId: id, why: "it runs, but its client address is not known here", mayRun: true },

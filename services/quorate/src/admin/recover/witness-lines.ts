@@ -18,7 +18,9 @@ export function witnessFindingText(finding: WitnessFinding, { name, revision }: 
   const laterWritesText = `every write after revision ${revision}`;
   const votersOfHalfText = "half" in finding ? finding.half.join(" and ") : "";
   const sinceText =
-    "claimedAt" in finding && finding.claimedAt !== undefined ? ` since ${isoTimeText(finding.claimedAt)}` : "";
+    "claimedAt" in finding && finding.claimedAt !== undefined
+      ? ` since ${isoTimeText(finding.claimedAt)}`
+      : "";
   const caveat =
     "areOthersMajority" in finding && finding.areOthersMajority
       ? ` But a majority may have gone on without ${name}, and its writes would be lost.`

@@ -15,7 +15,11 @@ export interface WitnessDependencies {
 }
 
 const DEFAULT_DEPENDENCIES: WitnessDependencies = { clock: systemClock, open: openWitnessStore };
-/** How long `quorate recover` watches the witness store for signs of a live leader. A leader that can't reach a voter writes a progress note to that store at intervals. This time covers one interval, with a margin for a slow store. */
+/**
+ * How long `quorate recover` watches the witness store for signs of a live leader. A leader that can't reach
+ * a voter writes a progress note to that store at intervals. This time covers one interval, with a margin for
+ * a slow store.
+ */
 export const WITNESS_WATCH_MS = 1.5 * NOTE_INTERVAL_MS;
 const POLL_INTERVAL_MS = 1000;
 
@@ -49,7 +53,11 @@ async function readWitnessOnce(
   return { objects: readings.map(([object]) => object), notes: readings.flatMap(([, notes]) => notes) };
 }
 
-/** Polls the witness store until a voter writes a new progress note, which proves that the voter is running. Gives up after `WITNESS_WATCH_MS`, when the voters must be down. Checking the timestamp of the existing note would not be enough, because the machines' clocks may differ. */
+/**
+ * Polls the witness store until a voter writes a new progress note, which proves that the voter is running.
+ * Gives up after `WITNESS_WATCH_MS`, when the voters must be down. Checking the timestamp of the existing
+ * note would not be enough, because the machines' clocks may differ.
+ */
 export async function awaitNextNote(
   initialReading: WitnessReading,
   survey: Survey,

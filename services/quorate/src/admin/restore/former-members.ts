@@ -19,7 +19,8 @@ interface MembershipRow {
 /**
  * Reads who the voters were when a backup was made.
  *
- * @param chunks The contents of the backup. Only their beginning is read, because the member list is in the first column family, `meta`.
+ * @param chunks The contents of the backup. Only their beginning is read, because the member list is in the
+ *   first column family, `meta`.
  * @returns The voters in the form of `--initial-cluster`: `NAME=PEER_URL,…`.
  * @throws {CommandError} The backup doesn't have the voters' peer URLs.
  */
@@ -49,7 +50,10 @@ export async function readBackupTerm(chunks: AsyncIterable<Uint8Array>): Promise
   return loadPosition({ get: () => row }).term;
 }
 
-async function readMetaRow(chunks: AsyncIterable<Uint8Array>, rowKey: string): Promise<Uint8Array | undefined> {
+async function readMetaRow(
+  chunks: AsyncIterable<Uint8Array>,
+  rowKey: string,
+): Promise<Uint8Array | undefined> {
   for await (const chunk of chunks) {
     for (const { column, keys, values } of decodeSnapshotRows(chunk)) {
       if (column !== "meta") return undefined;

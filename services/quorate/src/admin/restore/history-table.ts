@@ -21,7 +21,11 @@ export function historyTable(histories: readonly History<Manifest>[]): string {
   return decodeUtf8(table(columnTitles, rows)).trimEnd();
 }
 
-/** Returns the number of keys in a cluster according to its newest backup that records this number, and that backup's revision. A full backup always records the number. An incremental backup records it only in an optional part, its `lineage` blob. */
+/**
+ * Returns the number of keys in a cluster according to its newest backup that records this number, and that
+ * backup's revision. A full backup always records the number. An incremental backup records it only in an
+ * optional part, its `lineage` blob.
+ */
 export function lastKeyCount({
   backups,
 }: History<Manifest>): { readonly keys: number; readonly revision: number } | undefined {

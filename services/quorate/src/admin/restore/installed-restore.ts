@@ -69,7 +69,10 @@ export function requireEmptyDataDirectory({ dataDir, unit, name }: InstalledMemb
  *
  * @throws {CommandError} There is no such point, or it may not be the newest.
  */
-export async function openKnownPoint(flags: RestoreFlags, usesInstalledSettings: boolean): Promise<OpenRestorePoint> {
+export async function openKnownPoint(
+  flags: RestoreFlags,
+  usesInstalledSettings: boolean,
+): Promise<OpenRestorePoint> {
   const rememberedBackups = await findRememberedBackups(
     { target: flags.from, s3Files: flags.s3Files },
     undefined,
@@ -103,7 +106,10 @@ function isPerMachineTarget(from: string): boolean {
 }
 
 /**
- * Switches from root to the service user, which the systemd units run as. The service user can edit the settings that give the paths of the backups and their keys, so opening those paths as root would be unsafe. If the restore writes to the installed member's data directory, the service user is first made its owner, as systemd would do.
+ * Switches from root to the service user, which the systemd units run as. The service user can edit the
+ * settings that give the paths of the backups and their keys, so opening those paths as root would be unsafe.
+ * If the restore writes to the installed member's data directory, the service user is first made its owner,
+ * as systemd would do.
  *
  * @throws {CommandError} The flags name a different data directory, which that user can't create.
  */
@@ -117,7 +123,9 @@ export async function becomeInstalledUser(
     for (const path of [dirname(dataDir), dataDir].filter((candidate) => existsSync(candidate)))
       lchownSync(path, owner.uid, owner.gid);
   }
-  // `becomeServiceUser` reads the files that `flags` names before it drops root privileges. So `flags` must not be passed if the path of the encryption key comes from the settings, because the service user can edit that path.
+  // `becomeServiceUser` reads the files that `flags` names before it drops root privileges. So `flags` must
+  // not be passed if the path of the encryption key comes from the settings, because the service user can
+  // edit that path.
   const isKeyPathFromSettings = flags.encryptionKeyFile === backups?.encryptionKeyFile;
   if (isKeyPathFromSettings) await becomeServiceUser(owner);
   else await becomeServiceUser(owner, flags);

@@ -40,7 +40,10 @@ export interface RestoreLayout {
 const DEV_MEMBERS_MAX = 9;
 const PEER_URL_DEFAULT = "http://localhost:2380";
 
-/** A function that chooses the id of the restored cluster. It gets the cluster's name and the default id, which is derived from the member ids. */
+/**
+ * A function that chooses the id of the restored cluster. It gets the cluster's name and the default id,
+ * which is derived from the member ids.
+ */
 type ChooseClusterId = (cluster: string, derivedId: bigint) => bigint;
 
 /**
@@ -64,13 +67,19 @@ export function chooseLayout(
   }
 }
 
-/** Returns the data directory layout for `quorate member`. As in a new cluster, the member ids and the cluster id are derived from `--initial-cluster-token` and the peer URLs. */
+/**
+ * Returns the data directory layout for `quorate member`. As in a new cluster, the member ids and the cluster
+ * id are derived from `--initial-cluster-token` and the peer URLs.
+ */
 function memberLayout(flags: RestoreFlags, chooseClusterId: ChooseClusterId): RestoreLayout {
   const name = flags.name ?? "default";
   // Without `--initial-cluster-token`, the original cluster may still be running. So the restored cluster
   // gets a random name, to keep the two apart.
   const randomClusterToken = (): string => `restored-${randomBytes(4).toString("hex")}`;
-  const clusterToken = parseClusterNameFlag("--initial-cluster-token", flags.initialClusterToken ?? randomClusterToken());
+  const clusterToken = parseClusterNameFlag(
+    "--initial-cluster-token",
+    flags.initialClusterToken ?? randomClusterToken(),
+  );
   const advertisedUrls = advertisedPeerUrls(name, flags);
   const initialMembers = parseInitialCluster(
     flags.initialCluster ?? advertisedUrls.map((url) => `${name}=${url}`).join(),
@@ -210,7 +219,8 @@ export function resolveMemberDirectories(
 
 function requireDistinctMembers(members: readonly RestoredMember[]): readonly RestoredMember[] {
   for (const namesOrIds of [members.map(({ name }) => name), members.map(({ id }) => hexId(id))])
-    if (new Set(namesOrIds).size < namesOrIds.length) throw usageError("--initial-cluster names a member twice");
+    if (new Set(namesOrIds).size < namesOrIds.length)
+      throw usageError("--initial-cluster names a member twice");
   return members;
 }
 

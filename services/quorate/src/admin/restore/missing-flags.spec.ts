@@ -36,7 +36,9 @@ describe("missing flags of restore", () => {
     expect(() => withFormerMembers(flags, three)).toThrow("were a, b, c. Say with --name which one this is.");
     expect(() => withFormerMembers({ ...flags, name: "d" }, three)).toThrow("were a, b, c.");
     expect(() => withFormerMembers({ ...flags, name: "b" }, three)).toThrow("--initial-cluster-token NAME");
-    expect(withFormerMembers({ ...flags, name: "b", initialClusterToken: "t" }, three).initialCluster).toBe(three);
+    expect(withFormerMembers({ ...flags, name: "b", initialClusterToken: "t" }, three).initialCluster).toBe(
+      three,
+    );
     expect(() => completeRestoreFlags({ from: "/b", layout: "dev", sameMembers: true })).toThrow(
       "--same-members stands",
     );

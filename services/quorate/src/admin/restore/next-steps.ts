@@ -18,16 +18,22 @@ type RestoredCluster = Pick<
  *
  * @param systemdUnit The member's systemd unit, if `quorate init` has set this machine up.
  */
-export function nextSteps(flags: NextStepsFlags, layout: RestoredCluster, systemdUnit: string | undefined): string {
+export function nextSteps(
+  flags: NextStepsFlags,
+  layout: RestoredCluster,
+  systemdUnit: string | undefined,
+): string {
   const { members, memberDirectories, startCommand } = layout;
   const isRestoredMember = ({ id }: RestoredCluster["members"][number]): boolean =>
     memberDirectories.some(({ memberId }) => memberId === id);
-  const systemctlCommand = (name: string): string => `systemctl enable --now ${systemdUnit} backup-agent@${name}`;
+  const systemctlCommand = (name: string): string =>
+    `systemctl enable --now ${systemdUnit} backup-agent@${name}`;
   const startText = `Start it:\n  ${printable(systemdUnit === undefined ? startCommand : systemctlCommand(members.find(isRestoredMember)!.name))}\n`;
   const otherMemberNames = members.filter((member) => !isRestoredMember(member)).map(({ name }) => name);
   if (otherMemberNames.length === 0) return startText;
   const howToStartText = systemdUnit === undefined ? "with these flags" : "with its name for NAME";
-  const otherMembersStartLine = systemdUnit === undefined ? flagsForOtherMembers(flags, layout) : systemctlCommand("NAME");
+  const otherMembersStartLine =
+    systemdUnit === undefined ? flagsForOtherMembers(flags, layout) : systemctlCommand("NAME");
   return (
     `${startText}Then start ${printable(otherMemberNames.join(", "))} with empty data directories. They get their data from this member. Start each ${howToStartText}:\n` +
     `  ${printable(otherMembersStartLine)}\n`

@@ -4,8 +4,14 @@ import { isoTimeText } from "../../terminal/time-text";
 /** How many jumps of a backup agent's clock are reported. The newest few are enough to show the problem. */
 const REPORTED_CLOCK_JUMPS_MAX = 3;
 
-/** Returns a warning if the requested time doesn't map to an exact revision, so that revisions after the restore point may also be older than that time. This affects at most the last two seconds before that time. */
-export function laterRevisionsWarning({ revision, time, next }: RestorePoint, revisionFlagName: string): string[] {
+/**
+ * Returns a warning if the requested time doesn't map to an exact revision, so that revisions after the
+ * restore point may also be older than that time. This affects at most the last two seconds before that time.
+ */
+export function laterRevisionsWarning(
+  { revision, time, next }: RestorePoint,
+  revisionFlagName: string,
+): string[] {
   if (next === undefined || next.revision === revision) return [];
   return [
     `Revision ${revision} is the last one that was certainly written by then. Revisions ${revision + 1} to ${next.revision} were written between ` +

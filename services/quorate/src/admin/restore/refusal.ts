@@ -86,7 +86,10 @@ export function restoreRefusalError(
   alternatives: readonly RestoreAlternative[],
   cause?: unknown,
 ): CommandError {
-  const lines = alternatives.flatMap(({ description, command }) => [`To take ${description}:`, `  ${command}`]);
+  const lines = alternatives.flatMap(({ description, command }) => [
+    `To take ${description}:`,
+    `  ${command}`,
+  ]);
   const firstLine = `${reason}. Nothing was changed.${alternatives.length > 0 ? "" : " No state can be restored."}`;
   return new CommandError([firstLine, ...lines], 1, { cause });
 }

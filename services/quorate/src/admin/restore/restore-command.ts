@@ -101,7 +101,9 @@ export function restoreCommand(): Command {
       const installedMemberSettings =
         givenFlags.from === undefined && givenFlags.layout === "member" ? installedMember() : undefined;
       const flags = completeRestoreFlags(
-        installedMemberSettings === undefined ? givenFlags : withInstalledDefaults(givenFlags, installedMemberSettings),
+        installedMemberSettings === undefined
+          ? givenFlags
+          : withInstalledDefaults(givenFlags, installedMemberSettings),
       );
       const dataDir = resolve(flags.dataDir);
       await withRestoreErrors(dataDir, () => restore({ ...flags, dataDir }, installedMemberSettings));
@@ -205,7 +207,11 @@ function restoreSummary(
   );
 }
 
-/** Runs the restore in `action`, and converts its errors for the user. An error with a `code` property is an expected failure, and becomes a one-line message. Any other error is rethrown, so that its stack trace is shown. */
+/**
+ * Runs the restore in `action`, and converts its errors for the user. An error with a `code` property is an
+ * expected failure, and becomes a one-line message. Any other error is rethrown, so that its stack trace is
+ * shown.
+ */
 async function withRestoreErrors(dataDir: string, action: () => Promise<void>): Promise<void> {
   try {
     await action();

@@ -34,7 +34,10 @@ export interface BackupChoice {
    * flag.
    */
   readonly revisionAtTime?: number | undefined;
-  /** The latest backups that this store should contain, according to the records of backup agents and members. This is not a command-line flag. */
+  /**
+   * The latest backups that this store should contain, according to the records of backup agents and members.
+   * This is not a command-line flag.
+   */
   readonly remembered?: readonly RememberedBackup[];
 }
 
@@ -56,7 +59,10 @@ export interface RestoreFlags extends BackupChoice {
   readonly initialAdvertisePeerUrls?: string;
   /** The number of members of a development cluster. */
   readonly members?: string;
-  /** A restore point may lie between two backups whose users, roles or quotas differ. This flag says whether they are taken from the earlier or from the later backup. */
+  /**
+   * A restore point may lie between two backups whose users, roles or quotas differ. This flag says whether
+   * they are taken from the earlier or from the later backup.
+   */
   readonly usersFrom?: "earlier" | "later";
   readonly bumpRevision?: string;
   readonly markCompacted?: boolean;
@@ -98,7 +104,10 @@ export function parseBumpRevision({ bumpRevision, markCompacted, keepRevisions }
     : parsePositiveCount("--bump-revision", bumpRevision, RESTORED_REVISION_MAX);
 }
 
-/** Returns true if the restored cluster raises its revision at the first start, by an amount that is derived from the current time. This is the default, which `--bump-revision` and `--keep-revisions` turn off. */
+/**
+ * Returns true if the restored cluster raises its revision at the first start, by an amount that is derived
+ * from the current time. This is the default, which `--bump-revision` and `--keep-revisions` turn off.
+ */
 export function jumpsByClock({ bumpRevision, keepRevisions }: RestoreFlags): boolean {
   return bumpRevision === undefined && keepRevisions !== true;
 }

@@ -48,7 +48,9 @@ export interface ResolvedRestorePoint extends RestorePlan {
   readonly highestRevision: number;
   /** The backup data and the revision to restore, as input for `restoreState`. */
   readonly state: RestoreInput;
-  /** Returns the backups that are corrupt or unreadable. The list grows when `read` finds more such backups. */
+  /**
+   * Returns the backups that are corrupt or unreadable. The list grows when `read` finds more such backups.
+   */
   problems(): ListedTarget["problems"];
   /**
    * Calls `action` to read the backups. If a backup turns out to be corrupt or unreadable, and other backups
@@ -77,7 +79,8 @@ export async function openRestorePoint(
 ): Promise<OpenRestorePoint> {
   const { encryptionKeyFile } = choice;
   parseRestoreTarget(choice);
-  const encryptionKey = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
+  const encryptionKey =
+    encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
   await using cleanupStack = new AsyncDisposableStack();
   using _s3Settings = await useS3Settings(choice.from, choice.s3Files);
   const store = cleanupStack.use(await openBlobStore(choice.from, { warn: printWarning }));

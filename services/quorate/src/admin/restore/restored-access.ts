@@ -5,7 +5,8 @@ import { commandLineWith, restoreRefusalError } from "./refusal";
 import type { RestoreFlags } from "./restore-flags";
 
 /**
- * Returns the users, roles and quotas to restore from the backup that `--users-from` selects. Returns `undefined` if no choice is needed, because the restore point's own users, roles and quotas are known.
+ * Returns the users, roles and quotas to restore from the backup that `--users-from` selects. Returns
+ * `undefined` if no choice is needed, because the restore point's own users, roles and quotas are known.
  *
  * @throws {CommandError} The user must choose with `--users-from`. The message has the command line for each
  *   choice.

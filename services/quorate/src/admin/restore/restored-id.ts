@@ -4,7 +4,10 @@ import { bootstrapClusterId } from "@quorate/member-directory";
 /**
  * Returns the cluster id for a restored cluster that has the same name as the cluster that was backed up.
  *
- * The default id is derived from the name and the members, so it could equal the id of an earlier cluster. The backups of both clusters would then be in one directory under one id, and a backup chain could mix their data. To prevent that, the backup's id is hashed into the cluster id. A random id wouldn't work, because each member is restored separately on its own machine.
+ * The default id is derived from the name and the members, so it could equal the id of an earlier cluster.
+ * The backups of both clusters would then be in one directory under one id, and a backup chain could mix
+ * their data. To prevent that, the backup's id is hashed into the cluster id. A random id wouldn't work,
+ * because each member is restored separately on its own machine.
  *
  * @param backupId The id of the last backup that is restored.
  * @param usedIds The ids of the clusters that have backups under this name.

@@ -11,7 +11,8 @@ export class RowProgress implements Disposable {
   }
 
   /** Shows that this many rows have been restored so far. */
-  readonly progress = (restoredRowCount: number): void => this.#progressLine.set("restored", restoredRowCount, this.#totalRowCount);
+  readonly progress = (restoredRowCount: number): void =>
+    this.#progressLine.set("restored", restoredRowCount, this.#totalRowCount);
 
   /** Ends the progress line. Call this before printing anything else. */
   end(): void {

@@ -4,7 +4,10 @@ import { usageError } from "../../terminal/command-error";
 export interface ParsedTime {
   /** Milliseconds since 1970. */
   readonly time: number;
-  /** Set if the user gave an age such as `10m` instead of a timestamp: that age, in seconds. An age means a different time in each run of the command. */
+  /**
+   * Set if the user gave an age such as `10m` instead of a timestamp: that age, in seconds. An age means a
+   * different time in each run of the command.
+   */
   readonly age?: number;
 }
 
@@ -29,15 +32,22 @@ const TIMESTAMP_PATTERN =
  */
 export const COMMAND_STARTED_AT = Math.floor(performance.timeOrigin);
 
-/** Returns the command-line arguments with each age, such as `10m`, replaced by a timestamp. The result is for commands that are suggested to the user. The user runs them later, when the same age would mean a later time. */
+/**
+ * Returns the command-line arguments with each age, such as `10m`, replaced by a timestamp. The result is for
+ * commands that are suggested to the user. The user runs them later, when the same age would mean a later
+ * time.
+ */
 export function withAbsoluteTimes(args: readonly string[], now = COMMAND_STARTED_AT): string[] {
-  // With `--plan`, the ages can stay. The plan name that follows this flag already contains the absolute time.
+  // With `--plan`, the ages can stay. The plan name that follows this flag already contains the absolute
+  // time.
   if (args.some((arg) => /^--plan(?:=|$)/.test(arg))) return [...args];
   return args.map((arg, index) => {
     const [, flagWithEquals = "", inlineValue] = /^(--(?:to-time|as-of)=)(.*)$/s.exec(arg) ?? [];
     const value = inlineValue ?? (["--to-time", "--as-of"].includes(args[index - 1]!) ? arg : "");
     const ageSeconds = parseAgeSeconds(value);
-    return ageSeconds === undefined ? arg : `${flagWithEquals}${new Date(Math.round(now - ageSeconds * 1000)).toISOString()}`;
+    return ageSeconds === undefined
+      ? arg
+      : `${flagWithEquals}${new Date(Math.round(now - ageSeconds * 1000)).toISOString()}`;
   });
 }
 
@@ -82,7 +92,8 @@ function parseAgeSeconds(value: string): number | undefined {
     .toLowerCase()
     .replace(/^-| ago$/, "");
   const amountMatches = [...text.matchAll(AMOUNT_WITH_UNIT_PATTERN)];
-  if (amountMatches.length === 0 || amountMatches.map(([matchedText]) => matchedText).join("") !== text) return undefined;
+  if (amountMatches.length === 0 || amountMatches.map(([matchedText]) => matchedText).join("") !== text)
+    return undefined;
   const seconds = amountMatches.reduce((sum, [, amount = "", unit = ""]) => {
     const [, unitSeconds = NaN] = AGE_UNITS.find(([name]) => name.test(unit)) ?? [];
     return sum + unitSeconds * (amount.startsWith("a") ? 1 : Number(amount));

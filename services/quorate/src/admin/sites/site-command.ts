@@ -15,7 +15,10 @@ interface SiteFlags extends OutputFlags {
 const POLL_INTERVAL_MS = 300;
 const SITE_MOVE_TIMEOUT_MS = 90_000;
 
-/** Builds `quorate site`, which turns the standby members at another site (such as a data center) into the cluster's voters. */
+/**
+ * Builds `quorate site`, which turns the standby members at another site (such as a data center) into the
+ * cluster's voters.
+ */
 export function siteCommand(): Command {
   return (
     new Command("site")
@@ -65,7 +68,8 @@ async function failOver(site: string | undefined, flags: SiteFlags): Promise<voi
     );
   await confirm(`Is the other site lost, and shall site ${plannedMove.site} take over? Type yes: `);
   const siteMove = await requestFailover({ site: plannedMove.site, source: plannedMove.source });
-  // Members may have joined or left while the user was being asked for confirmation. So print the notes of the real failover that the dry run didn't show.
+  // Members may have joined or left while the user was being asked for confirmation. So print the notes of
+  // the real failover that the dry run didn't show.
   printLines(flags, ...siteMove.notes.filter((remark) => !plannedMove.notes.includes(remark)));
   await finishSiteMove(siteMove, flags);
 }
@@ -118,7 +122,8 @@ function checkProgress(
   flags: SiteFlags,
 ): Promise<string | (Record<"voters" | "waiting", string[]> & { readonly revision: number })> {
   return withClient(flags, async (client) => {
-    // Use a linearizable read to check that the cluster serves requests. A status request would not do, because it is answered by one particular member, the gateway's home member.
+    // Use a linearizable read to check that the cluster serves requests. A status request would not do,
+    // because it is answered by one particular member, the gateway's home member.
     const { clusterId, revision } = (await client.range("site", { countOnly: true })).header;
     if (clusterId !== siteMove.clusterId) return "the former cluster still answers";
     const members = await client.members();

@@ -12,7 +12,11 @@ import { exitCodeOf, parseFindingsFormat, renderFindings } from "../check/check-
 
 const ETCD_OPTIONS_HELP =
   "It takes the flags, ETCD_* variables or --config-file of the etcd on this machine.";
-/** How much `takeover prepare` raises its nice value, so that the running etcd gets the CPU first. The increment is small, because a member that starts meanwhile has to wait for this process, which would take long on a busy machine. */
+/**
+ * How much `takeover prepare` raises its nice value, so that the running etcd gets the CPU first. The
+ * increment is small, because a member that starts meanwhile has to wait for this process, which would take
+ * long on a busy machine.
+ */
 const NICE_INCREMENT = 5;
 /** The flags of etcd that determine where its data are. */
 const DATA_DIRECTORY_FLAGS = ["name", "data-dir", "wal-dir"];
@@ -102,7 +106,10 @@ async function runCheckCommand(
  */
 function parseFlagsLeniently(args: readonly string[]): {
   readonly parsed: ReturnType<typeof parseMemberOptions> | undefined;
-  /** True if the flags as a whole couldn't be parsed, so that `parsed` has only those that locate the data directory. */
+  /**
+   * True if the flags as a whole couldn't be parsed, so that `parsed` has only those that locate the data
+   * directory.
+   */
   readonly isPartial: boolean;
   readonly findings: readonly Finding[];
 } {

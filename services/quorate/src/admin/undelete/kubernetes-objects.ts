@@ -19,7 +19,10 @@ import {
 /** An owner of a Kubernetes object, usually from the object's `ownerReferences`. */
 export interface ObjectOwner {
   readonly uid: string | undefined;
-  /** The etcd keys under which the owner may be stored. There are several, because the owner may be in the owned object's namespace or be cluster-scoped. */
+  /**
+   * The etcd keys under which the owner may be stored. There are several, because the owner may be in the
+   * owned object's namespace or be cluster-scoped.
+   */
   readonly keys: readonly string[];
   /**
    * False if the owner is a custom resource. A custom resource definition may choose any plural name, so the
@@ -35,7 +38,10 @@ export interface ObjectOwner {
  * be parsed from its etcd key are known.
  */
 export interface KubernetesObject extends RegistryKey {
-  /** The kind of resource as it appears in the etcd key, with its API group if it has one. Examples: `pods`, `example.com/databases`. */
+  /**
+   * The kind of resource as it appears in the etcd key, with its API group if it has one. Examples: `pods`,
+   * `example.com/databases`.
+   */
   readonly path: string;
   readonly isEncrypted: boolean;
   /**
@@ -70,7 +76,11 @@ export interface KubernetesObject extends RegistryKey {
   readonly isUnfinished: boolean;
 }
 
-/** The two patterns below match the end of the etcd key of a Kubernetes object. If the API server's key prefix is unknown, removing the match from a key leaves that prefix. The cluster-scoped pattern covers only namespaces and volumes, because `quorate undelete` needs no other cluster-scoped objects. */
+/**
+ * The two patterns below match the end of the etcd key of a Kubernetes object. If the API server's key prefix
+ * is unknown, removing the match from a key leaves that prefix. The cluster-scoped pattern covers only
+ * namespaces and volumes, because `quorate undelete` needs no other cluster-scoped objects.
+ */
 const NAMESPACED_KEY_PATTERN = /(?<=.\/)(?:(?:services|[^/]*\.[^/]*)\/)?[^/]+\/[^/]+\/[^/]+$/;
 const CLUSTER_SCOPED_KEY_PATTERN = /(?<=\/)(?:namespaces|persistentvolumes)\/[^/]+$/;
 
@@ -92,7 +102,9 @@ export function kubernetesObjectOf(
   const isUserStoredManifest = decodedValue.format === "json" && !hasDefaultPrefix && uid === undefined;
   if (knownPrefix === undefined && (decodedValue.format === "other" || isUserStoredManifest))
     return undefined;
-  const pathPattern = CLUSTER_SCOPED_KEY_PATTERN.test(keyText) ? CLUSTER_SCOPED_KEY_PATTERN : NAMESPACED_KEY_PATTERN;
+  const pathPattern = CLUSTER_SCOPED_KEY_PATTERN.test(keyText)
+    ? CLUSTER_SCOPED_KEY_PATTERN
+    : NAMESPACED_KEY_PATTERN;
   const prefix = knownPrefix ?? (hasDefaultPrefix ? REGISTRY_PREFIX : keyText.replace(pathPattern, ""));
   const registryKey = parseRegistryKey(keyText, prefix);
   if (registryKey === undefined) return undefined;
@@ -143,8 +155,12 @@ function ownersOf(
       isController: valueAt(reference, "controller") === true,
     };
   };
-  const volumeClaimRef = resourcePath === "persistentvolumes" ? valueAt(decodedObject, "spec", "claimRef") : undefined;
-  if (textAt(volumeClaimRef, "uid") && textAt(decodedObject, "spec", "persistentVolumeReclaimPolicy") !== "Retain")
+  const volumeClaimRef =
+    resourcePath === "persistentvolumes" ? valueAt(decodedObject, "spec", "claimRef") : undefined;
+  if (
+    textAt(volumeClaimRef, "uid") &&
+    textAt(decodedObject, "spec", "persistentVolumeReclaimPolicy") !== "Retain"
+  )
     return [toObjectOwner(volumeClaimRef!, "v1", "PersistentVolumeClaim")];
   return listAt(decodedObject, "metadata", "ownerReferences").map((reference) =>
     toObjectOwner(reference, textAt(reference, "apiVersion") ?? "", textAt(reference, "kind") ?? ""),

@@ -22,7 +22,10 @@ type Client = Pick<QuorateClient, "get" | "range" | "pages" | "deletedKeys">;
  * How many single-key reads run concurrently. The client library batches concurrent reads into one message.
  */
 const CONCURRENT_READS = 200;
-/** How far the search for the most recent deletion looks back. The first attempt covers the last `revisions` revisions. Each further attempt covers `factor` times as many. */
+/**
+ * How far the search for the most recent deletion looks back. The first attempt covers the last `revisions`
+ * revisions. Each further attempt covers `factor` times as many.
+ */
 const SEARCH_WINDOW = { revisions: 1000, factor: 16 };
 
 /**
@@ -37,11 +40,13 @@ export async function findLastDeletion(
   afterRevision: number | undefined,
   client: Client,
 ): Promise<PastKeys> {
-  const { keys, lastRevision, compactRevision, more: hasMoreDeletions, searchedAfter } = await findDeletions(
-    range,
-    afterRevision,
-    client,
-  );
+  const {
+    keys,
+    lastRevision,
+    compactRevision,
+    more: hasMoreDeletions,
+    searchedAfter,
+  } = await findDeletions(range, afterRevision, client);
   const cutoffRevision = afterRevision ?? Math.max(lastRevision - 1, 0);
   const warnings: string[] = [];
   if (compactRevision > 0)
@@ -77,7 +82,9 @@ export async function findLastDeletion(
       "More keys were deleted than one call can bring back. Repeat it with a longer prefix for the rest.",
     );
   if (afterRevision !== undefined && afterRevision < compactRevision)
-    missingKeyMessages.push(`The deletions between the revisions ${afterRevision} and ${compactRevision} are compacted.`);
+    missingKeyMessages.push(
+      `The deletions between the revisions ${afterRevision} and ${compactRevision} are compacted.`,
+    );
   async function* readKeyPages(): AsyncGenerator<KeyPage> {
     let compactedCount = selectedDeletions.length;
     yield { revision: cutoffRevision, keyValues: [] };
@@ -105,9 +112,15 @@ async function findDeletions(
 ): Promise<DeletedKeys & { readonly searchedAfter: number }> {
   const { revision } = await currentHeader({ range }, client);
   for (let windowRevisions = SEARCH_WINDOW.revisions; ; windowRevisions *= SEARCH_WINDOW.factor) {
-    const searchStartRevision = afterRevision ?? (2 * windowRevisions > revision ? 0 : revision - windowRevisions);
-    const result = await client.deletedKeys(range, { ...DELETION_SEARCH_OPTIONS, times: true, after: searchStartRevision });
-    const isLastWindow = afterRevision !== undefined || searchStartRevision === 0 || result.compactRevision > 0;
+    const searchStartRevision =
+      afterRevision ?? (2 * windowRevisions > revision ? 0 : revision - windowRevisions);
+    const result = await client.deletedKeys(range, {
+      ...DELETION_SEARCH_OPTIONS,
+      times: true,
+      after: searchStartRevision,
+    });
+    const isLastWindow =
+      afterRevision !== undefined || searchStartRevision === 0 || result.compactRevision > 0;
     if (isLastWindow || result.lastRevision > 0) return { ...result, searchedAfter: searchStartRevision };
   }
 }
@@ -120,7 +133,10 @@ async function* readValuesBeforeDeletion(
   client: Client,
 ): AsyncGenerator<KeyPage["keyValues"]> {
   const keysToReadSingly: DeletedKey[] = [];
-  for (const [deletionRevision, keysDeletedTogether] of Map.groupBy(selectedDeletions, (deleted) => deleted.revision)) {
+  for (const [deletionRevision, keysDeletedTogether] of Map.groupBy(
+    selectedDeletions,
+    (deleted) => deleted.revision,
+  )) {
     const revision = deletionRevision - 1;
     const range = await findCoveringRange(keysDeletedTogether, revision, client);
     if (range === undefined) {
@@ -152,7 +168,8 @@ async function findCoveringRange(
   client: Client,
 ): Promise<KeyRange | undefined> {
   const range = between(keys[0]!.key, successorOf(keys.at(-1)!.key));
-  if (keys.length < CONCURRENT_READS || !(await isRevisionReadable(revision, { range }, client))) return undefined;
+  if (keys.length < CONCURRENT_READS || !(await isRevisionReadable(revision, { range }, client)))
+    return undefined;
   const { count } = await withRetries((options) =>
     client.range(range, { ...options, revision, countOnly: true }),
   );

@@ -24,8 +24,8 @@ import { Writer } from "protobufjs/minimal";
 /** The length of the marker with which every protobuf value of Kubernetes begins. */
 const MAGIC_PREFIX_LENGTH = "k8s\0".length;
 /**
- * Field numbers in Kubernetes' protobuf encoding: `object` is a field of the wrapper message (`runtime.Unknown`), `metadata` a field of
- * every object, and `generation` a field of the metadata.
+ * Field numbers in Kubernetes' protobuf encoding: `object` is a field of the wrapper message
+ * (`runtime.Unknown`), `metadata` a field of every object, and `generation` a field of the metadata.
  */
 const FIELD_NUMBER = { object: 2, metadata: 1, generation: 7 };
 /** Matches the tokens that give JSON text its structure: strings, brackets, braces, commas and colons. */
@@ -49,7 +49,9 @@ export function differOnlyInStatus(a: Uint8Array, b: Uint8Array): boolean {
   const objectA = decodeObject(a);
   const objectB = objectA && decodeObject(b);
   return (
-    objectA !== undefined && objectB !== undefined && equalJson(withoutStatus(objectA), withoutStatus(objectB))
+    objectA !== undefined &&
+    objectB !== undefined &&
+    equalJson(withoutStatus(objectA), withoutStatus(objectB))
   );
 }
 
@@ -63,7 +65,8 @@ export function withLiveStatus(past: Uint8Array, live: Uint8Array): Uint8Array |
   if (decodedPast.format === "encrypted" || decodedLive.format === "encrypted") return undefined;
   if (decodedPast.format === "other" || decodedLive.format === "other") return past;
   const apiVersion = textAt(decodedLive.object, "apiVersion")!;
-  const hasSameFormat = decodedPast.format === decodedLive.format && textAt(decodedPast.object, "apiVersion") === apiVersion;
+  const hasSameFormat =
+    decodedPast.format === decodedLive.format && textAt(decodedPast.object, "apiVersion") === apiVersion;
   const generation = Number(valueAt(decodedLive.object, "metadata", "generation") ?? 0);
   if (hasSameFormat && decodedPast.format === "json")
     return spliceJson(decodeUtf8(past), decodeUtf8(live), generation);
@@ -71,7 +74,11 @@ export function withLiveStatus(past: Uint8Array, live: Uint8Array): Uint8Array |
   // If the schema doesn't know the object's kind, the decoder names fields by number (`#1`). Any such field
   // may be the status.
   const hasUnknownFields = Object.keys(decodedLive.object).some((name) => name.startsWith("#"));
-  if (hasSameFormat && decodedPast.format === "protobuf" && (statusFieldNumber !== undefined || !hasUnknownFields))
+  if (
+    hasSameFormat &&
+    decodedPast.format === "protobuf" &&
+    (statusFieldNumber !== undefined || !hasUnknownFields)
+  )
     return spliceProtobuf(past, live, statusFieldNumber, generation);
   const hasSameStatus = equalJson(decodedPast.object["status"] ?? null, decodedLive.object["status"] ?? null);
   return hasSameStatus && !hasUnknownFields ? past : undefined;
@@ -132,7 +139,11 @@ function spliceJson(past: string, live: string, generation: number): Uint8Array 
   let objectText = withProperty(past, "status", splitProperties(live).get('"status"'));
   const metadata = splitProperties(objectText).get('"metadata"');
   if (generation > 0 && metadata !== undefined)
-    objectText = withProperty(objectText, "metadata", withProperty(metadata, "generation", `${generation + 1}`));
+    objectText = withProperty(
+      objectText,
+      "metadata",
+      withProperty(metadata, "generation", `${generation + 1}`),
+    );
   return utf8(objectText);
 }
 

@@ -18,7 +18,8 @@ export async function requireWritableKeys(
 ): Promise<void> {
   let longestKeyValue: KeyValue | undefined;
   for (const keyValue of keyValues)
-    if (keyValue.key.length > (longestKeyValue?.key.length ?? ALWAYS_ACCEPTED_KEY_BYTES)) longestKeyValue = keyValue;
+    if (keyValue.key.length > (longestKeyValue?.key.length ?? ALWAYS_ACCEPTED_KEY_BYTES))
+      longestKeyValue = keyValue;
   if (longestKeyValue === undefined) return;
   try {
     await client.txn().else(operation.put(longestKeyValue.key, "")).commit();

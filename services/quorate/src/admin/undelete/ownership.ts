@@ -1,9 +1,14 @@
 /**
  * Decides which Kubernetes objects `quorate undelete` must skip because of their owners.
  *
- * Kubernetes deletes an object when none of the owners that it references by UID exists. If such an orphan is missing now, restoring it is merely useless. But it may exist, and a new owner may have adopted it. Restoring its old owner references would then get it deleted.
+ * Kubernetes deletes an object when none of the owners that it references by UID exists. If such an orphan is
+ * missing now, restoring it is merely useless. But it may exist, and a new owner may have adopted it.
+ * Restoring its old owner references would then get it deleted.
  *
- * A controller creates some objects on demand, and a restored copy would only compete with the controller's replacement. Such objects are restored only together with their controller. Pods and EndpointSlices are restored only if their namespace is missing too, because in an existing namespace the controller replaces them first.
+ * A controller creates some objects on demand, and a restored copy would only compete with the controller's
+ * replacement. Such objects are restored only together with their controller. Pods and EndpointSlices are
+ * restored only if their namespace is missing too, because in an existing namespace the controller replaces
+ * them first.
  */
 import type { KeyValue } from "@quorate/client";
 import { kubernetesObjectOf, type KubernetesObject, type ObjectOwner } from "./kubernetes-objects";
@@ -12,11 +17,19 @@ import { isWrite, type UndoAction, type UndoStep } from "./undo-step";
 const SHORT_LIVED_RESOURCES = ["pods", "endpointslices"];
 const RESOURCES_CREATED_ON_DEMAND = [...SHORT_LIVED_RESOURCES, "jobs", "replicasets", "controllerrevisions"];
 
-/** What is known about Kubernetes objects that own a restored object, but are not being restored themselves. */
+/**
+ * What is known about Kubernetes objects that own a restored object, but are not being restored themselves.
+ */
 export interface OtherOwners {
-  /** The current version of each key under which such an owner may be stored, or `undefined` if the key doesn't exist. Keys that the user may not read are left out. */
+  /**
+   * The current version of each key under which such an owner may be stored, or `undefined` if the key
+   * doesn't exist. Keys that the user may not read are left out.
+   */
   readonly live: ReadonlyMap<string, KeyValue | undefined>;
-  /** The keys that were deleted and have already been brought back with their old values, for example by an earlier undo. Their revisions are new, but they hold the same objects. */
+  /**
+   * The keys that were deleted and have already been brought back with their old values, for example by an
+   * earlier undo. Their revisions are new, but they hold the same objects.
+   */
   readonly restored: ReadonlySet<string>;
   /** The revision to which the undo goes back. */
   readonly pastRevision: number;
@@ -34,7 +47,10 @@ export function ownerFinder(steps: readonly UndoStep[]): (owner: ObjectOwner) =>
   return ({ uid, keys }) => stepByUid.get(uid) ?? keys.map((key) => stepByKey.get(key)).find(Boolean);
 }
 
-/** Finds the owners that the restored Kubernetes objects refer to, but that are not being restored themselves. Returns all keys under which these owners may be stored. */
+/**
+ * Finds the owners that the restored Kubernetes objects refer to, but that are not being restored themselves.
+ * Returns all keys under which these owners may be stored.
+ */
 export function otherOwnerKeys(steps: readonly UndoStep[]): Set<string> {
   const findOwnerStep = ownerFinder(steps);
   const owners = steps.filter(isWrite).flatMap(({ object }) => object?.owners ?? []);
@@ -46,11 +62,17 @@ export function otherOwnerKeys(steps: readonly UndoStep[]): Set<string> {
  * create objects in a namespace until the namespace exists.
  */
 export function missingNamespaces(steps: readonly UndoStep[]): Set<string | undefined> {
-  const namespaceCreateSteps = steps.filter(({ action, object }) => action === "create" && object?.path === "namespaces");
+  const namespaceCreateSteps = steps.filter(
+    ({ action, object }) => action === "create" && object?.path === "namespaces",
+  );
   return new Set(namespaceCreateSteps.map(({ object }) => object!.name));
 }
 
-/** Returns the undo steps, adjusted for Kubernetes ownership. An object that a controller recreates by itself gets the action "managed". An object whose owner would be missing gets the action "orphan". Both actions skip the object. */
+/**
+ * Returns the undo steps, adjusted for Kubernetes ownership. An object that a controller recreates by itself
+ * gets the action "managed". An object whose owner would be missing gets the action "orphan". Both actions
+ * skip the object.
+ */
 export function withOwnership(steps: readonly UndoStep[], otherOwners: OtherOwners): UndoStep[] {
   const objectSteps = steps.filter(({ object }) => object !== undefined);
   const findOwnerStep = ownerFinder(objectSteps);
@@ -86,7 +108,9 @@ export function withOwnership(steps: readonly UndoStep[], otherOwners: OtherOwne
     // although the namespace is still missing.
     const controllerStep = findOwnerStep(controller);
     if (missingNamespaceNames.has(namespace)) return ownerWillExist(controller, object!) === false;
-    return controllerStep === undefined || controllerStep.live !== undefined || !willBeWritten(controllerStep);
+    return (
+      controllerStep === undefined || controllerStep.live !== undefined || !willBeWritten(controllerStep)
+    );
   };
   const isOrphan = ({ action, object, liveObject }: UndoStep): boolean => {
     const ownerExistence = object!.owners.map((owner) => ownerWillExist(owner, object!));
@@ -108,7 +132,8 @@ export function withOwnership(steps: readonly UndoStep[], otherOwners: OtherOwne
     const mayLackOwner = objectSteps.some((step) => staysDeleted(step) && mayBeOwner(step));
     for (const step of objectSteps) {
       if (skipActions.has(step) || !(isWrite(step) || step.action === "rerun")) continue;
-      const mayOrphanLiveObject = mayLackOwner && step.object!.isEncrypted && step.live && step.isForced !== true;
+      const mayOrphanLiveObject =
+        mayLackOwner && step.object!.isEncrypted && step.live && step.isForced !== true;
       if (isLeftToController(step)) skipActions.set(step, "managed");
       else if (isWrite(step) && (mayOrphanLiveObject || isOrphan(step))) skipActions.set(step, "orphan");
     }

@@ -1,7 +1,11 @@
 /**
- * The facts that the name of an undo plan encodes. A dry run of `quorate undelete` prints this name, and the user passes it to `--plan` to carry the plan out.
+ * The facts that the name of an undo plan encodes. A dry run of `quorate undelete` prints this name, and the
+ * user passes it to `--plan` to carry the plan out.
  *
- * The name contains the revision to go back to, and the revision at which the plan was made. It needs both, because the cluster forgets the times of old revisions. The name also contains a checksum of the request and the cluster id. If `--as-of` was an age such as 10m, the name contains the absolute time that the age stood for.
+ * The name contains the revision to go back to, and the revision at which the plan was made. It needs both,
+ * because the cluster forgets the times of old revisions. The name also contains a checksum of the request
+ * and the cluster id. If `--as-of` was an age such as 10m, the name contains the absolute time that the age
+ * stood for.
  */
 import { crc32, utf8 } from "@quorate/base";
 import type { KeyRange } from "@quorate/client";
@@ -15,7 +19,11 @@ export interface PlanIdentity {
   readonly pastRevision: number;
   /** The cluster's revision when the plan was made. */
   readonly plannedAt: number;
-  /** True if the plan was carried out without a dry run, so that nobody reviewed it. Such a plan skips each key whose value at the `--as-of` time is uncertain. It must skip the same keys when it is resumed after an interruption. */
+  /**
+   * True if the plan was carried out without a dry run, so that nobody reviewed it. Such a plan skips each
+   * key whose value at the `--as-of` time is uncertain. It must skip the same keys when it is resumed after
+   * an interruption.
+   */
   readonly isUnreviewed: boolean;
 }
 

@@ -63,7 +63,10 @@ export interface DetailedUndoPlan extends UndoPlan {
   readonly unmatchedPrefixes: readonly string[];
 }
 
-/** The size limits of one undo. They are needed because nothing is written until the whole plan is made. Until then the keys stay in memory, and the values stay in memory or in a temporary file ({@link ValueSpool}). */
+/**
+ * The size limits of one undo. They are needed because nothing is written until the whole plan is made. Until
+ * then the keys stay in memory, and the values stay in memory or in a temporary file ({@link ValueSpool}).
+ */
 export const UNDO_LIMITS = { keys: 100_000, bytes: 512 * 1024 * 1024 };
 export const DELETION_SEARCH_OPTIONS = { limit: UNDO_LIMITS.keys, timeoutMs: 300_000, keysOnly: true };
 
@@ -85,7 +88,8 @@ export async function readUndoPlan(
   const alreadyWrittenSteps: UndoStep[] = [];
   const alreadyRestoredKeys = new Set<string>();
   const totals = { unchanged: 0, existing: 0, bytes: 0 };
-  // `pastKeys.deletions` is set if the undo restores deleted keys from the cluster's history. The byte limit doesn't apply then, because the search for the deletions has already limited the number of keys.
+  // `pastKeys.deletions` is set if the undo restores deleted keys from the cluster's history. The byte limit
+  // doesn't apply then, because the search for the deletions has already limited the number of keys.
   const exceedsUndoLimits = (): boolean =>
     steps.length > UNDO_LIMITS.keys || (totals.bytes > UNDO_LIMITS.bytes && !pastKeys.deletions);
   let unmatchedPrefixes = [...request.replaced, ...request.rerun];
@@ -181,7 +185,11 @@ export async function readUndoPlan(
   };
 }
 
-/** Reads the current version of a key. For a Kubernetes object, up to two more versions are read. `first` is the version at the key's creation, if the key was deleted and created again. `planned` is the version at the plan's revision, if the key has changed since. */
+/**
+ * Reads the current version of a key. For a Kubernetes object, up to two more versions are read. `first` is
+ * the version at the key's creation, if the key was deleted and created again. `planned` is the version at
+ * the plan's revision, if the key has changed since.
+ */
 async function readLiveVersions(
   past: KeyValue,
   liveRevision: number,
@@ -228,7 +236,12 @@ async function readUndoContext(
     if (resourceAndEncryptionKey === undefined) continue;
     const objectsUsingEncryptionKey = await ignoreErrorCode(
       "PERMISSION_DENIED",
-      findLiveObjects(object!, client, (other) => encryptionKeyUsageId(other) === resourceAndEncryptionKey, 1),
+      findLiveObjects(
+        object!,
+        client,
+        (other) => encryptionKeyUsageId(other) === resourceAndEncryptionKey,
+        1,
+      ),
     );
     if (objectsUsingEncryptionKey?.length === 1) usedEncryptionKeys.add(resourceAndEncryptionKey);
   }
@@ -239,7 +252,12 @@ async function readUndoContext(
         findLiveObjects(firstWrittenService, client, () => true),
       )
     : [];
-  return { live: liveOwners, usedEncryptionKeys, services: liveServices, endedLeases: await findEndedLeases(steps, client) };
+  return {
+    live: liveOwners,
+    usedEncryptionKeys,
+    services: liveServices,
+    endedLeases: await findEndedLeases(steps, client),
+  };
 }
 
 /**
@@ -305,7 +323,9 @@ export async function findEndedLeases(
 /**
  * Finds the uncertain undo steps whose old value turns out to be right.
  *
- * A step is uncertain if the `--as-of` time doesn't map to an exact revision, so that the key may already have had a newer value at that time. The doubt is removed if the key still had its old value at `latestCandidateRevision`, the last revision that may be older than that time.
+ * A step is uncertain if the `--as-of` time doesn't map to an exact revision, so that the key may already
+ * have had a newer value at that time. The doubt is removed if the key still had its old value at
+ * `latestCandidateRevision`, the last revision that may be older than that time.
  */
 async function findProvenSteps(
   steps: readonly UndoStep[],

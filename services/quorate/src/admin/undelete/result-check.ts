@@ -55,6 +55,8 @@ export async function checkRestoredObjects(
   });
   for (const loss of lossMessages.sort()) process.stderr.write(textLine(loss));
   if (lossMessages.length > 0)
-    throw new CommandError(`Kubernetes didn't keep ${keyCountText(lossMessages.length)}. ${OBJECT_LOSS_ADVICE}`);
+    throw new CommandError(
+      `Kubernetes didn't keep ${keyCountText(lossMessages.length)}. ${OBJECT_LOSS_ADVICE}`,
+    );
   process.stderr.write(textLine("All are still there."));
 }

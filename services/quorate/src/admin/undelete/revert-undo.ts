@@ -1,6 +1,9 @@
 import { rewriteCommandLine } from "../../terminal/rewrite-command-line";
 
-/** The flags that choose what an undo reads and writes. After an undo, `quorate undelete` suggests a command that reverts it. These flags would be wrong in that command, so they are left out. */
+/**
+ * The flags that choose what an undo reads and writes. After an undo, `quorate undelete` suggests a command
+ * that reverts it. These flags would be wrong in that command, so they are left out.
+ */
 const FLAGS_DROPPED_FOR_REVERT = ["--as-of", "--plan", "--history", "--cluster-of", "--rerun", "--confirm"];
 
 /**
@@ -9,7 +12,11 @@ const FLAGS_DROPPED_FOR_REVERT = ["--as-of", "--plan", "--history", "--cluster-o
  *
  * @param args The arguments of the undo, without the program.
  */
-export function revertUndoCommand(args: readonly string[], revisionBeforeUndo: number, isFromSnapshot = false): string {
+export function revertUndoCommand(
+  args: readonly string[],
+  revisionBeforeUndo: number,
+  isFromSnapshot = false,
+): string {
   return rewriteCommandLine(
     args,
     [...FLAGS_DROPPED_FOR_REVERT, ...(isFromSnapshot ? ["--from"] : [])],

@@ -25,9 +25,16 @@ import { isWrite, keyCountText, listKeyNames, withValue, type UndoAction, type U
 export interface PlanView {
   readonly format: OutputFormat;
   readonly showSecrets?: boolean | undefined;
-  /** The plan's name, which the user can pass to `--plan`. `undefined` if the command only restores deleted keys, without `--as-of`. The output then lists only the keys that come back, and shows a revision for each instead of an action. */
+  /**
+   * The plan's name, which the user can pass to `--plan`. `undefined` if the command only restores deleted
+   * keys, without `--as-of`. The output then lists only the keys that come back, and shows a revision for
+   * each instead of an action.
+   */
   readonly name: string | undefined;
-  /** The deleted keys with the revisions and times of their deletion, if they were found in the cluster's history. */
+  /**
+   * The deleted keys with the revisions and times of their deletion, if they were found in the cluster's
+   * history.
+   */
   readonly deletions?: PastKeys["deletions"];
 }
 
@@ -57,7 +64,9 @@ export function renderUndoPlan(
   // Recreated objects are listed last, apart from the others.
   const sortRank = ({ isRecreated, object }: UndoStep): number =>
     Number(isRecreated === true && object !== undefined);
-  const listedSteps = listsOnlyDeletedKeys ? steps.filter(isWrite) : steps.toSorted((a, b) => sortRank(a) - sortRank(b));
+  const listedSteps = listsOnlyDeletedKeys
+    ? steps.filter(isWrite)
+    : steps.toSorted((a, b) => sortRank(a) - sortRank(b));
   const deletionOf = ({ past }: UndoStep) =>
     deletions?.get(binaryString(past.key)) ?? { revision: pastRevision, time: undefined };
   const revisionOrActionLabel = (step: UndoStep): string =>
@@ -65,7 +74,9 @@ export function renderUndoPlan(
   const requiredConfirmFlags = hazards.length > 0 ? confirmationsOf(hazards) : undefined;
   switch (viewOptions.format) {
     case "simple":
-      return renderInChunks(listedSteps, (step) => textLine(`${revisionOrActionLabel(step)} ${step.past.keyText}`));
+      return renderInChunks(listedSteps, (step) =>
+        textLine(`${revisionOrActionLabel(step)} ${step.past.keyText}`),
+      );
     case "json":
       return listsOnlyDeletedKeys
         ? jsonLineChunks({ confirm: requiredConfirmFlags }, "deleted", listedSteps, (step) => ({
@@ -90,7 +101,9 @@ export function renderUndoPlan(
     case "fields":
       return renderInChunks(listedSteps, (step) =>
         fieldLines([
-          listsOnlyDeletedKeys ? ["DeletedRevision", deletionOf(step).revision] : ["Action", revisionOrActionLabel(step)],
+          listsOnlyDeletedKeys
+            ? ["DeletedRevision", deletionOf(step).revision]
+            : ["Action", revisionOrActionLabel(step)],
           ...keyValueFields(redactedKeyValue(step, viewOptions), listsOnlyDeletedKeys ? "Prev" : ""),
         ]),
       );
@@ -106,7 +119,9 @@ export function renderUndoPlan(
         ...(listsOnlyDeletedKeys ? [timeCell(deletionOf(step).time)] : []),
       ]);
       const firstColumnTitle = listsOnlyDeletedKeys ? `${deletions ? "DELETED" : "EXISTED"} AT` : "ACTION";
-      return [table([firstColumnTitle, "KEY", "VALUE", ...(listsOnlyDeletedKeys ? ["WHEN"] : [])], tableRows)];
+      return [
+        table([firstColumnTitle, "KEY", "VALUE", ...(listsOnlyDeletedKeys ? ["WHEN"] : [])], tableRows),
+      ];
     }
   }
 }

@@ -73,7 +73,8 @@ function planOf(past: readonly KeyValue[], live: readonly KeyValue[] = [], optio
   const liveAt = (key: string): KeyValue | undefined => live.find(({ keyText }) => keyText === key);
   const steps = past.flatMap(
     (one) =>
-      planUndoStep({ plannedAt: PLANNED_AT, ...options, past: one, live: liveAt(one.keyText) }, request) ?? [],
+      planUndoStep({ plannedAt: PLANNED_AT, ...options, past: one, live: liveAt(one.keyText) }, request) ??
+      [],
   );
   const objects = live.map((one) => ({
     keyText: one.keyText,

@@ -2,9 +2,9 @@
  * The planner of `quorate undelete`. The planner does no I/O: `read-plan.ts` reads from the cluster, and
  * `undo-writes.ts` writes.
  *
- * `planUndoStep` has already decided on each key separately, while the old keys were streamed. This file checks
- * the resulting steps together: their leases and owners, the order of the writes, and the hazards that only
- * the user can rule out.
+ * `planUndoStep` has already decided on each key separately, while the old keys were streamed. This file
+ * checks the resulting steps together: their leases and owners, the order of the writes, and the hazards that
+ * only the user can rule out.
  */
 import { mayRepeatRun } from "./cron-jobs";
 import type { KubernetesObject } from "./kubernetes-objects";
@@ -12,7 +12,10 @@ import { withOwnership, type OtherOwners } from "./ownership";
 import { isWrite, listKeyNames, withEndedLeases, type UndoRequest, type UndoStep } from "./undo-step";
 import { planWriteOrder, type WriteOrder } from "./write-order";
 
-/** The values that `quorate undelete --confirm` accepts. Each value lets the undo go ahead despite one kind of hazard. */
+/**
+ * The values that `quorate undelete --confirm` accepts. Each value lets the undo go ahead despite one kind of
+ * hazard.
+ */
 export const CONFIRMATIONS = ["controllers-stopped", "address-conflict", "encryption-key"] as const;
 export type Confirmation = (typeof CONFIRMATIONS)[number];
 
@@ -34,9 +37,16 @@ export interface LiveObject {
 export interface UndoContext extends OtherOwners {
   /** The ids of the restored keys' leases that have expired or were revoked. */
   readonly endedLeases: ReadonlySet<bigint>;
-  /** The steps whose old value was in doubt, but has been verified. The doubt arises if the time given with `--as-of` matches several revisions. The keys of these steps had the same value at all of those revisions. */
+  /**
+   * The steps whose old value was in doubt, but has been verified. The doubt arises if the time given with
+   * `--as-of` matches several revisions. The keys of these steps had the same value at all of those
+   * revisions.
+   */
   readonly provenSteps: ReadonlySet<UndoStep>;
-  /** The values that Kubernetes CronJobs had when they were deleted, by key. It covers only CronJobs that might repeat a run when they are restored, and only values that the history still has. */
+  /**
+   * The values that Kubernetes CronJobs had when they were deleted, by key. It covers only CronJobs that
+   * might repeat a run when they are restored, and only values that the history still has.
+   */
   readonly deletedCronJobs: ReadonlyMap<string, Uint8Array>;
   /**
    * The existing Kubernetes Services of all namespaces. They are read only if the undo writes a Service.
@@ -108,7 +118,10 @@ export function isNotRestored(step: UndoStep): boolean {
   return !isWrite(step) && step.action !== "managed" && step.object?.path !== "events";
 }
 
-/** Returns a string that identifies an object's resource type together with its encryption key. The two belong together, because the API server has a separate list of encryption keys for each resource type. */
+/**
+ * Returns a string that identifies an object's resource type together with its encryption key. The two belong
+ * together, because the API server has a separate list of encryption keys for each resource type.
+ */
 export function encryptionKeyUsageId(object: KubernetesObject | undefined): string | undefined {
   return object?.encryptionKey && `${object.path} ${object.encryptionKey}`;
 }
@@ -125,7 +138,10 @@ function orderHazards({ unsafe }: WriteOrder): Hazard[] {
   }));
 }
 
-/** Returns a hazard for each restored Kubernetes Service whose cluster IP or node port another Service has taken, or may have taken. */
+/**
+ * Returns a hazard for each restored Kubernetes Service whose cluster IP or node port another Service has
+ * taken, or may have taken.
+ */
 function addressHazards(
   writes: readonly UndoStep[],
   { services, pastRevision, restored }: UndoContext,
@@ -161,20 +177,23 @@ function addressHazards(
   return hazardTexts.map((text) => ({ confirmation: "address-conflict", text }));
 }
 
-/** Returns a hazard for each encryption key that restored objects need, but that no existing object of their resource type uses. The API servers may no longer have such a key. */
+/**
+ * Returns a hazard for each encryption key that restored objects need, but that no existing object of their
+ * resource type uses. The API servers may no longer have such a key.
+ */
 function encryptionKeyHazards(writes: readonly UndoStep[], { usedEncryptionKeys }: UndoContext): Hazard[] {
   const writesWithUnusedEncryptionKey = writes.filter(
     ({ object }) => object!.encryptionKey && !usedEncryptionKeys.has(encryptionKeyUsageId(object)!),
   );
-  return [...Map.groupBy(writesWithUnusedEncryptionKey, ({ object }) => encryptionKeyUsageId(object)).values()].map(
-    (steps) => {
-      const { path, encryptionKey } = steps[0]!.object!;
-      return {
-        confirmation: "encryption-key",
-        text:
-          `Found no live object in ${path} with the encryption key ${encryptionKey}, which these need: ${listKeyNames(steps)}. ` +
-          `Make sure that the API servers still have that key. Otherwise every list of ${path} fails`,
-      };
-    },
-  );
+  return [
+    ...Map.groupBy(writesWithUnusedEncryptionKey, ({ object }) => encryptionKeyUsageId(object)).values(),
+  ].map((steps) => {
+    const { path, encryptionKey } = steps[0]!.object!;
+    return {
+      confirmation: "encryption-key",
+      text:
+        `Found no live object in ${path} with the encryption key ${encryptionKey}, which these need: ${listKeyNames(steps)}. ` +
+        `Make sure that the API servers still have that key. Otherwise every list of ${path} fails`,
+    };
+  });
 }

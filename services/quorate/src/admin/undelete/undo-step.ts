@@ -71,9 +71,15 @@ export interface UndoRequest {
   readonly onlyMissing: boolean;
   /** The Kubernetes API server's key prefix, if the user has given `--kubernetes-namespace`. */
   readonly kubernetesPrefix: string | undefined;
-  /** The key prefixes given with `--replace`. Kubernetes objects under them are overwritten even if the undo would otherwise skip them. */
+  /**
+   * The key prefixes given with `--replace`. Kubernetes objects under them are overwritten even if the undo
+   * would otherwise skip them.
+   */
   readonly replaced: readonly string[];
-  /** The key prefixes given with `--rerun`. Jobs, CronJobs and Pods under them are restored even if Kubernetes would run them again. */
+  /**
+   * The key prefixes given with `--rerun`. Jobs, CronJobs and Pods under them are restored even if Kubernetes
+   * would run them again.
+   */
   readonly rerun: readonly string[];
   /**
    * True if the plan is carried out without a dry run. Nobody has then confirmed the revision that was chosen
@@ -95,9 +101,15 @@ export interface KeyVersions {
    * revision.
    */
   readonly plannedAt: number;
-  /** The version with which the existing key was created. It is read only for a Kubernetes object, and is `undefined` if it has been compacted. */
+  /**
+   * The version with which the existing key was created. It is read only for a Kubernetes object, and is
+   * `undefined` if it has been compacted.
+   */
   readonly first?: KeyValue | undefined;
-  /** The key's version when the plan was made. It is read only for a Kubernetes object, and is `undefined` if it has been compacted. */
+  /**
+   * The key's version when the plan was made. It is read only for a Kubernetes object, and is `undefined` if
+   * it has been compacted.
+   */
   readonly planned?: KeyValue | undefined;
   /**
    * True if the key was deleted after the plan was made. This includes a key that was missing at that time,
@@ -143,7 +155,9 @@ export function planUndoStep(versions: KeyVersions, request: UndoRequest): UndoS
   const isRecreated = object
     ? isRecreatedObject(object, past, live, versions.first)
     : live.createRevision !== past.createRevision;
-  // The revision at which an interrupted attempt at this undo would have written the key. For a Kubernetes object, the mod revision can't be used, because a controller may have changed the object since that write.
+  // The revision at which an interrupted attempt at this undo would have written the key. For a Kubernetes
+  // object, the mod revision can't be used, because a controller may have changed the object since that
+  // write.
   const writtenAtRevision = object ? Math.max(live.createRevision, plannedAt + 1) : live.modRevision;
   if (hasSameContent(live, past, object))
     return hasChangedAfterPlan ? { ...baseStep, action: "create", writtenAtRevision } : undefined;
@@ -161,8 +175,10 @@ export function planUndoStep(versions: KeyVersions, request: UndoRequest): UndoS
   });
   if (liveObject && (ALWAYS_MANAGED.includes(liveObject.path) || liveObject.isControllerManagedEndpoints))
     return stepWithAction("managed");
-  // The object was deleted and created again before the plan was made, so the plan already skipped it as "anew". It keeps that action even if it has changed since.
-  if (object && isRecreated && !isSelectedForReplace && live.createRevision <= plannedAt) return stepWithAction("anew");
+  // The object was deleted and created again before the plan was made, so the plan already skipped it as
+  // "anew". It keeps that action even if it has changed since.
+  if (object && isRecreated && !isSelectedForReplace && live.createRevision <= plannedAt)
+    return stepWithAction("anew");
   if (hasChangedAfterPlan) return stepWithAction("changed");
   if (isLockKey(past)) return stepWithAction("leased");
   const versionToWrite = restoredVersion(stepWithAction("overwrite"));
@@ -181,7 +197,8 @@ function actionForMissingKey(
   request: UndoRequest,
 ): UndoAction {
   if (wasDeletedAfterPlan === true) return "changed";
-  // A lock key is restored only if the user undoes its deletion, and not with `--as-of`. The lock holder or waiter then still has its lease, and gets its position in the lock's queue back.
+  // A lock key is restored only if the user undoes its deletion, and not with `--as-of`. The lock holder or
+  // waiter then still has its lease, and gets its position in the lock's queue back.
   if (isLockKey(past) && !request.onlyMissing) return "leased";
   return wouldRerun(past, object, request) ? "rerun" : "create";
 }
@@ -279,7 +296,11 @@ function isUnchangedUntil(revision: number, past: KeyValue, live: KeyValue): boo
   );
 }
 
-/** Returns true for a key that coordinates clients. There are three kinds: the key of a contender in a lock or election, a worker's claim on a queued job, and a marker that the client library's `transact` writes. Restoring such a key after its owner has released it, or without its lease, would only block other clients. */
+/**
+ * Returns true for a key that coordinates clients. There are three kinds: the key of a contender in a lock or
+ * election, a worker's claim on a queued job, and a marker that the client library's `transact` writes.
+ * Restoring such a key after its owner has released it, or without its lease, would only block other clients.
+ */
 function isLockKey({ keyText, lease }: KeyValue): boolean {
   if (lease === 0n) return false;
   const contenderKeyPattern = new RegExp(`/${lease.toString(16)}(-\\d+)?$`);
@@ -289,7 +310,10 @@ function isLockKey({ keyText, lease }: KeyValue): boolean {
   );
 }
 
-/** Adjusts a step whose key has a lease that has ended. The key is skipped, unless it may be restored without a lease. */
+/**
+ * Adjusts a step whose key has a lease that has ended. The key is skipped, unless it may be restored without
+ * a lease.
+ */
 export function withEndedLeases(step: UndoStep, endedLeaseIds: ReadonlySet<bigint>): UndoStep {
   if (!isWrite(step) || !endedLeaseIds.has(step.past.lease)) return step;
   return step.leaseHandling === undefined

@@ -20,7 +20,10 @@ import {
 import { NESTED_TXN_SHAPE, type WriteOrder } from "./write-order";
 
 const FLAT_TXN_KEYS_MAX = 128;
-/** The pause between two stages of an undo (a stage is a group of transactions). During the pause, the caches of Kubernetes' controllers receive the objects that the previous stage wrote. */
+/**
+ * The pause between two stages of an undo (a stage is a group of transactions). During the pause, the caches
+ * of Kubernetes' controllers receive the objects that the previous stage wrote.
+ */
 const CONTROLLER_CACHE_SYNC_MS = 1000;
 
 type Client = Pick<QuorateClient, "txn" | "get" | "timeToLive">;
@@ -50,7 +53,10 @@ export async function writeUndo(
 class UndoWriter {
   /** The steps that have been written or skipped, each with the action that was actually taken. */
   readonly finishedSteps: UndoStep[] = [];
-  /** The steps whose Kubernetes objects can't be restored, because somebody deleted or replaced them after the plan was made. The objects that they own are skipped too. */
+  /**
+   * The steps whose Kubernetes objects can't be restored, because somebody deleted or replaced them after the
+   * plan was made. The objects that they own are skipped too.
+   */
   readonly #unrestorableSteps = new Set<UndoStep>();
   /**
    * Maps a planned step to an updated copy, if the status of its Kubernetes object has changed since the plan
@@ -101,7 +107,8 @@ class UndoWriter {
    * skipped.
    */
   #skipIfOrphaned(step: UndoStep): boolean {
-    if (this.order.owners.get(step)?.some((owner) => this.#unrestorableSteps.has(owner)) !== true) return false;
+    if (this.order.owners.get(step)?.some((owner) => this.#unrestorableSteps.has(owner)) !== true)
+      return false;
     if (step.action === "create") this.#unrestorableSteps.add(step);
     this.finishedSteps.push({ ...step, action: "orphan" });
     return true;
@@ -169,7 +176,9 @@ class UndoWriter {
           (step.leaseHandling === "ended" && hasOldValue) ||
           (isSameObject && step.action === "create"));
       this.finishedSteps.push(
-        isAlreadyWritten ? { ...step, writtenAtRevision: currentKeyValue.modRevision } : { ...step, action: "changed" },
+        isAlreadyWritten
+          ? { ...step, writtenAtRevision: currentKeyValue.modRevision }
+          : { ...step, action: "changed" },
       );
     });
     return steps.filter((step) => unchangedSteps.has(step));
@@ -192,7 +201,8 @@ class UndoWriter {
     )
       return false;
     const versionToWrite = restoredVersion({ ...step, live: current });
-    if (versionToWrite !== undefined) this.#refreshedSteps.set(step, { ...step, past: versionToWrite, live: current });
+    if (versionToWrite !== undefined)
+      this.#refreshedSteps.set(step, { ...step, past: versionToWrite, live: current });
     return versionToWrite !== undefined;
   }
 

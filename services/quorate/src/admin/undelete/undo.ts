@@ -1,4 +1,8 @@
-/** Runs `quorate undelete`. The old values come from the cluster's history, the backups or a snapshot. The command restores either the deleted keys, or all selected keys as they were at some time. It makes a plan, shows it, writes it if the user has confirmed it, and checks the result. */
+/**
+ * Runs `quorate undelete`. The old values come from the cluster's history, the backups or a snapshot. The
+ * command restores either the deleted keys, or all selected keys as they were at some time. It makes a plan,
+ * shows it, writes it if the user has confirmed it, and checks the result.
+ */
 import { decodeUtf8 } from "@quorate/base";
 import { prefix, QuorateError, type QuorateClient } from "@quorate/client";
 import { isInNamespace, isNamespaceName, parseRegistryKey, REGISTRY_PREFIX } from "@quorate/kubernetes";
@@ -104,7 +108,8 @@ export async function runUndo(key: Uint8Array | undefined, flags: UndoFlags): Pr
     const plan = await readUndoPlan(pastKeys, undoRequest, client, valueSpool).catch(explainCompaction);
     requireArgumentsMatch(plan, pastKeys, pastStateChoice);
     const isUnreviewed = plan.steps.some(({ action }) => action === "uncertain");
-    const nameOfPlan = planRequest && planName({ ...plan, source: pastKeys.source, isUnreviewed }, planRequest);
+    const nameOfPlan =
+      planRequest && planName({ ...plan, source: pastKeys.source, isUnreviewed }, planRequest);
     const viewOptions = { format, showSecrets, name: nameOfPlan, deletions: pastKeys.deletions };
     await printChunks(renderUndoPlan(plan, viewOptions));
     if (format !== "json") await printChunks(renderDifferences(plan.steps, viewOptions), process.stderr);

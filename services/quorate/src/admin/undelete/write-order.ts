@@ -50,9 +50,17 @@ interface TxnLimit {
   readonly bytes: number;
 }
 
-/** The maximum size of each level of a nested transaction. The outer transaction has up to `parts` sub-transactions. Each of these has up to `keys` sub-transactions, one for each key. Each of those has up to `conditions` conditions. The three numbers add up to 128, the number of operations that a cluster allows by default. */
+/**
+ * The maximum size of each level of a nested transaction. The outer transaction has up to `parts`
+ * sub-transactions. Each of these has up to `keys` sub-transactions, one for each key. Each of those has up
+ * to `conditions` conditions. The three numbers add up to 128, the number of operations that a cluster allows
+ * by default.
+ */
 export const NESTED_TXN_SHAPE = { parts: 56, keys: 64, conditions: 8 };
-/** The most keys and bytes that an undo puts into a plain (flat) transaction, and into a nested one. Both fit the default limits of a cluster. */
+/**
+ * The most keys and bytes that an undo puts into a plain (flat) transaction, and into a nested one. Both fit
+ * the default limits of a cluster.
+ */
 const FLAT_TXN_LIMIT: TxnLimit = { keys: 128, bytes: 1024 * 1024 };
 const NESTED_TXN_LIMIT: TxnLimit = {
   keys: NESTED_TXN_SHAPE.parts * NESTED_TXN_SHAPE.keys,
@@ -132,7 +140,9 @@ export function planWriteOrder(steps: readonly UndoStep[]): WriteOrder {
     ].filter((stage) => stage.length > 0),
     owners: ownerStepsByStep,
     unsafe: {
-      encrypted: encryptedSteps.filter((step) => mayDependOnCreatedObject(step) && !isSafelyOrderedSecret(step)),
+      encrypted: encryptedSteps.filter(
+        (step) => mayDependOnCreatedObject(step) && !isSafelyOrderedSecret(step),
+      ),
       tooLarge: ownershipFamilies
         .filter(
           (family) =>
@@ -151,7 +161,9 @@ export function planWriteOrder(steps: readonly UndoStep[]): WriteOrder {
  */
 function familySortRank(family: readonly UndoStep[]): number {
   const resourcePaths = family.map(({ object }) => object!.path);
-  // Namespaces and service accounts are written first. If Kubernetes is deleting the namespace, restoring its key removes the `deletionTimestamp`. A service account must precede its tokens, because Kubernetes deletes a token whose service account is missing.
+  // Namespaces and service accounts are written first. If Kubernetes is deleting the namespace, restoring its
+  // key removes the `deletionTimestamp`. A service account must precede its tokens, because Kubernetes
+  // deletes a token whose service account is missing.
   if (resourcePaths.includes("namespaces") || resourcePaths.includes("serviceaccounts")) return 0;
   if (resourcePaths.every((path) => PASSIVE_RESOURCES.includes(path))) return 1;
   return resourcePaths.includes("persistentvolumeclaims") ? 2 : 3;
@@ -195,7 +207,10 @@ function packTransactions(groups: readonly (readonly UndoStep[])[], limit: TxnLi
   const transactions: UndoStep[][] = [];
   let currentTxnBytes = Infinity;
   const appendSteps = (steps: readonly UndoStep[], stepsBytes: number): void => {
-    if (currentTxnBytes + stepsBytes > limit.bytes || transactions.at(-1)!.length + steps.length > limit.keys) {
+    if (
+      currentTxnBytes + stepsBytes > limit.bytes ||
+      transactions.at(-1)!.length + steps.length > limit.keys
+    ) {
       transactions.push([]);
       currentTxnBytes = 0;
     }

@@ -151,7 +151,11 @@ export function rangeText({ start, end }: KeyRange): string {
   return isOpenEnded(end) ? `[${key}, <open ended>` : `[${key}, ${Buffer.from(end).toString()})`;
 }
 
-/** Formats the key range of a permission, with control characters escaped. The range of all keys is an exception: it starts with a zero byte, which etcdctl prints unescaped. Printing that byte is safe, because it doesn't come from user input. */
+/**
+ * Formats the key range of a permission, with control characters escaped. The range of all keys is an
+ * exception: it starts with a zero byte, which etcdctl prints unescaped. Printing that byte is safe, because
+ * it doesn't come from user input.
+ */
 function permissionLine(range: KeyRange): string {
   const text = rangeText(range) + prefixAnnotation(range);
   return text === "[\0, <open ended>" ? text : printable(text);

@@ -94,8 +94,10 @@ function revokePermissionCommand(): Command {
     const range = permittedRange(key, rangeEnd, flags);
     const keysText = rangeText({ ...range, start: key });
     const description = `${range.end === undefined ? "key" : "range"} ${keysText}`;
-    await printAuthChange(flags, `Permission of ${description} is revoked from role ${role}`, (auth, options) =>
-      auth.revokePermission(role, range, options),
+    await printAuthChange(
+      flags,
+      `Permission of ${description} is revoked from role ${role}`,
+      (auth, options) => auth.revokePermission(role, range, options),
     );
   });
 }

@@ -6,7 +6,10 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, textLines } from "../../output/output-format";
 
-/** The timeout for setting, moving or removing the witness. It is long, because the voters first test the new object store, which may take a minute. */
+/**
+ * The timeout for setting, moving or removing the witness. It is long, because the voters first test the new
+ * object store, which may take a minute.
+ */
 const WITNESS_CHANGE_TIMEOUT_MS = 90_000;
 /**
  * How long the command waits for a witness change to take effect. The voters need only a few round trips to
@@ -68,7 +71,8 @@ async function changeWitness(
   requestChange: (client: QuorateClient, timeoutMs: number) => Promise<void>,
 ): Promise<void> {
   const overview = await withClient(flags, async (client) => {
-    // Listing the members fails quickly if there is no leader. Without this check, the request to change the witness would wait for its whole long timeout.
+    // Listing the members fails quickly if there is no leader. Without this check, the request to change the
+    // witness would wait for its whole long timeout.
     await client.members();
     await requestChange(client, WITNESS_CHANGE_TIMEOUT_MS);
     for (const deadline = systemClock.now() + TAKE_EFFECT_TIMEOUT_MS; ; await pause(POLL_INTERVAL_MS)) {

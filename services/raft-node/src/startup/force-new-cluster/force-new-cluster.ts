@@ -107,7 +107,10 @@ export async function forceNewCluster(
   }
 }
 
-/** Writes the new cluster id to the anchor file, which records the log's identity and its last entry. Repeating the call is harmless. */
+/**
+ * Writes the new cluster id to the anchor file, which records the log's identity and its last entry.
+ * Repeating the call is harmless.
+ */
 export function reanchor(
   dataDir: string,
   log: LogStorage,

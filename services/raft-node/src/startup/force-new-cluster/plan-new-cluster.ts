@@ -16,7 +16,11 @@ export interface NewClusterRequest {
   readonly updatesPeerUrls?: boolean | undefined;
   /** A new signing key for auth tokens, because the old members still have the current key. */
   readonly tokenKey?: string | undefined;
-  /** If true, the new cluster continues with the next revision. By default the revision jumps far ahead, so that no revision number that clients have seen is reused. That applies even to a sole voter, because its data directory may be an old copy. */
+  /**
+   * If true, the new cluster continues with the next revision. By default the revision jumps far ahead, so
+   * that no revision number that clients have seen is reused. That applies even to a sole voter, because its
+   * data directory may be an old copy.
+   */
   readonly keepRevisions?: boolean | undefined;
 }
 
@@ -39,7 +43,10 @@ export type NewClusterPlan =
        */
       readonly keptEntries: number;
     }
-  /** An earlier start has already created the new cluster, and `--force-new-cluster` is still set. `from` is the id of the former cluster. */
+  /**
+   * An earlier start has already created the new cluster, and `--force-new-cluster` is still set. `from` is
+   * the id of the former cluster.
+   */
   | { readonly kind: "done"; readonly from: bigint }
   | { readonly kind: "refused"; readonly why: string };
 
@@ -119,7 +126,9 @@ export function planNewCluster(
 }
 
 /**
- * Plans the log write for a recovery that keeps the member's data directory ("in place"). The rules are those of {@link planNewCluster}. The signing key for auth tokens is replaced, because the lost members have it too.
+ * Plans the log write for a recovery that keeps the member's data directory ("in place"). The rules are those
+ * of {@link planNewCluster}. The signing key for auth tokens is replaced, because the lost members have it
+ * too.
  *
  * @returns `undefined` if the log belongs to the new cluster already.
  */
@@ -132,7 +141,10 @@ export function planInPlaceRecovery(
   const { memberId: id, memberName: name, clusterId: formerClusterId } = start.identity;
   if (formerClusterId === clusterId) return undefined;
   const identity = { ...start.identity, clusterId, refoundedFrom: formerClusterId };
-  /** Only the source, the member whose data the operator chose, appends the recovery entry. It replicates that entry to the others. */
+  /**
+   * Only the source, the member whose data the operator chose, appends the recovery entry. It replicates that
+   * entry to the others.
+   */
   if (!isSource)
     return { identity, write: { truncateFrom: undefined, entries: [], hardState: start.hardState } };
   const member = { id, name, peerUrls, clientUrls: [] };

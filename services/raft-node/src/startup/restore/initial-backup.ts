@@ -11,7 +11,8 @@ import { restoreMembers } from "./restore-members";
 /**
  * Restores `--initial-backup` into a staging directory, as this member's data for a new cluster.
  *
- * @param record The member's lifecycle record. It holds what the initial members have agreed on for the new cluster.
+ * @param record The member's lifecycle record. It holds what the initial members have agreed on for the new
+ *   cluster.
  */
 export async function stageInitialBackup(
   directory: string,
@@ -25,7 +26,9 @@ export async function stageInitialBackup(
   // Peer URLs don't default to the brokers' addresses here. Those may differ between initial members, but all
   // members must restore the same member list.
   const members = options.initialCluster.map((initialMember) => ({ peerUrls: [], ...initialMember }));
-  // Initial members that disagree about the backup or the data directories must never mix their logs. So the cluster id is derived from both. If the flags give the cluster id, the cluster's nonce (an additional identifier) keeps such members apart instead. That nonce is derived from `source`.
+  // Initial members that disagree about the backup or the data directories must never mix their logs. So the
+  // cluster id is derived from both. If the flags give the cluster id, the cluster's nonce (an additional
+  // identifier) keeps such members apart instead. That nonce is derived from `source`.
   const clusterId = givenIds?.clusterId ?? bootstrapClusterId([agreement!.clusterId], new Map([[0n, id]]));
   const source = givenIds === undefined ? id : `${id} ${deriveLineageMark(agreement!.directories)}`;
   const memberId = givenIds?.memberId ?? members.find((initialMember) => initialMember.name === name)!.id;

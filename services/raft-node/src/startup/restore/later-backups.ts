@@ -38,7 +38,8 @@ export async function checkInitialBackup(
 }
 
 /**
- * Checks that the restore plan leads to the newest state in `repository`. Returns "allowed", or the reason for a refusal.
+ * Checks that the restore plan leads to the newest state in `repository`. Returns "allowed", or the reason
+ * for a refusal.
  *
  * @param repository The backups under the name of the new cluster.
  */
@@ -53,10 +54,12 @@ export async function checkInitialPlan(
     lastBackup = findLastBackup([...[...manifests, ...problems].map(({ id }) => id), ...unfinished]);
     return { target: "newest" };
   };
-  const newestRestore = await planFromTarget(repository, selectNewestBackup, [], clock).catch((error: unknown) => {
-    if (error instanceof NoSuchBackupError) return error;
-    throw error;
-  });
+  const newestRestore = await planFromTarget(repository, selectNewestBackup, [], clock).catch(
+    (error: unknown) => {
+      if (error instanceof NoSuchBackupError) return error;
+      throw error;
+    },
+  );
   if (areAllBackupsIgnored({ kind: "listed", last: lastBackup, listedAt: Date.now() }, ignoreBackupsUntil))
     return "allowed";
   const refusal = {

@@ -87,7 +87,8 @@ export async function continueCluster(directory: string, continuedCluster: Conti
   const memberId = continuedCluster.memberId as MemberId;
   const identity = { clusterId, clusterName: cluster, memberId, memberName, directoryId };
   await createLogAfterState(directory, { identity, configuration, at: lastAppliedEntry, seed });
-  // etcd's tools give a restored cluster the same id as before. So the lineage gets a nonce (`mark`), which tells the restored cluster from the original.
+  // etcd's tools give a restored cluster the same id as before. So the lineage gets a nonce (`mark`), which
+  // tells the restored cluster from the original.
   const lineage = { clusterId, mark: deriveLineageMark(directories), ancestors: [] };
   writeRecord(directory, { ...ACTIVE_RECORD, directoryId, agreement: { clusterId, directories }, lineage });
   syncDirectory(directory);

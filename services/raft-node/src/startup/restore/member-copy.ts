@@ -34,7 +34,10 @@ export interface CopyContents {
   readonly last: EntryId;
   /** The last entry that the member knew to be committed, and its revision. */
   readonly committed: AppliedPosition;
-  /** A lower bound for the revisions that were created by the entries from the query's `fromIndex` on. `undefined` if the log doesn't reach back that far. */
+  /**
+   * A lower bound for the revisions that were created by the entries from the query's `fromIndex` on.
+   * `undefined` if the log doesn't reach back that far.
+   */
   readonly fromRevision: number | undefined;
   /** The applied position after the whole log has been applied. */
   readonly position: AppliedPosition;
@@ -67,7 +70,11 @@ interface CopyQuery {
 interface WritesSinceFork {
   /** True if the log certainly doesn't contain the entry at the fork point. */
   readonly lacksFork: boolean;
-  /** Set if clients have written after the fork point, or if the log is too short to rule that out. "without-revision" means that some write created no revision, such as a lease grant. That case is reported separately, because write times are recorded only for revisions. */
+  /**
+   * Set if clients have written after the fork point, or if the log is too short to rule that out.
+   * "without-revision" means that some write created no revision, such as a lease grant. That case is
+   * reported separately, because write times are recorded only for revisions.
+   */
   readonly writes: "with-revisions" | "without-revision" | undefined;
   /** The last log entry after the fork point that may contain a client's write. */
   readonly lastWrite: LogEnd | undefined;
@@ -97,13 +104,15 @@ export async function openMemberCopy(
   query: CopyQuery = {},
 ): Promise<MemberCopy> {
   const corruptionMarker = readFence(nodeDir);
-  if (corruptionMarker !== undefined) throw new StorageIdentityError(`its ${corruptionMarker.part} is corrupt: ${corruptionMarker.why}`);
+  if (corruptionMarker !== undefined)
+    throw new StorageIdentityError(`its ${corruptionMarker.part} is corrupt: ${corruptionMarker.why}`);
   await using stack = new AsyncDisposableStack();
   const removeScratchDirectory = (): Promise<void> => rm(scratchDirectory, { recursive: true, force: true });
   await removeScratchDirectory();
   stack.defer(removeScratchDirectory);
   for (const name of await readdir(nodeDir))
-    if (DATABASE_DIRECTORY_PATTERN.test(name)) await copyDatabase(join(nodeDir, name), join(scratchDirectory, name));
+    if (DATABASE_DIRECTORY_PATTERN.test(name))
+      await copyDatabase(join(nodeDir, name), join(scratchDirectory, name));
   await using log = await RocksLogStorage.open({ directory: join(scratchDirectory, LOG_DIRECTORY) });
   const state = await openAppliedState(scratchDirectory, log.start.compacted.index);
   stack.use(state.storage);
@@ -188,12 +197,17 @@ function findWritesSinceFork(fork: LogEnd, log: LogStorage): WritesSinceFork {
     if (index === compacted.index) return compacted.term;
     return index <= lastIndex ? readEntries(index, index)[0]?.term : undefined;
   };
-  // The terms of compacted entries are unknown. But terms never decrease within a log, so an entry before the compaction point can't have a higher term than the last compacted entry.
+  // The terms of compacted entries are unknown. But terms never decrease within a log, so an entry before the
+  // compaction point can't have a higher term than the last compacted entry.
   const lacksFork =
     fork.index < compacted.index ? fork.term > compacted.term : termAt(fork.index) !== fork.term;
   let writes: WritesSinceFork["writes"];
   let lastWrite: LogEnd | undefined;
-  for (let batchEndIndex = lastIndex; batchEndIndex > compacted.index; batchEndIndex = (batchEndIndex - READ_BATCH_ENTRIES) as LogIndex)
+  for (
+    let batchEndIndex = lastIndex;
+    batchEndIndex > compacted.index;
+    batchEndIndex = (batchEndIndex - READ_BATCH_ENTRIES) as LogIndex
+  )
     for (const entry of readEntries(
       Math.max(compacted.index, batchEndIndex - READ_BATCH_ENTRIES) + 1,
       batchEndIndex,

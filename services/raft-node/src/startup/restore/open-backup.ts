@@ -89,7 +89,9 @@ async function findBackup(id: string, store: BlobStore, key: BackupKey | undefin
     if (lastBackupId !== undefined)
       newestBackupHints.push(`The newest one of ${cluster} is ${lastBackupId}.`);
   }
-  // The requested id may name a segment that has since been merged into a larger backup. Such a segment can be found only by its time in seconds and its revision. A backup of another cluster may have the same time and revision, so accept only a single match.
+  // The requested id may name a segment that has since been merged into a larger backup. Such a segment can
+  // be found only by its time in seconds and its revision. A backup of another cluster may have the same time
+  // and revision, so accept only a single match.
   if (possibleMatches.length === 1) return possibleMatches[0]!;
   if (possibleMatches.length > 1)
     throw new NoSuchBackupError(

@@ -16,7 +16,11 @@ export function hashRecentChanges(
   view: ReadView,
   { revision, compactRevision }: AppliedPosition,
 ): RecentChanges {
-  const fromRevision = Math.max(FIRST_CHANGE_REVISION, compactRevision + 1, revision + 1 - HASHED_REVISIONS_MAX);
+  const fromRevision = Math.max(
+    FIRST_CHANGE_REVISION,
+    compactRevision + 1,
+    revision + 1 - HASHED_REVISIONS_MAX,
+  );
   const hashes = new Array<number>(revision + 1 - fromRevision).fill(0);
   for (const { kind, main, kv } of readEvents(view, fromRevision as Revision)) {
     const eventHeader = `${kind} ${kv.createRevision} ${kv.version} ${kv.lease} ${kv.key.length} ${kv.value.length}`;

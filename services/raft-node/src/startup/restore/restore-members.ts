@@ -28,7 +28,10 @@ export interface RestoredCluster {
    * stays the same.
    */
   readonly bumpRevision: number;
-  /** If set, the first leader raises the store's revision to a number that it derives from the clock. That number is higher than this value. Members need not agree on this value. */
+  /**
+   * If set, the first leader raises the store's revision to a number that it derives from the clock. That
+   * number is higher than this value. Members need not agree on this value.
+   */
   readonly jumpAbove?: number | undefined;
   /** Identifies the backup. Members of different backups must not form a cluster. */
   readonly source: string;
@@ -46,7 +49,9 @@ export interface RestoreMembersRequest extends Pick<
   readonly cluster: RestoredCluster;
   /** Which cluster and position the backup came from. */
   readonly origin?: Origin;
-  /** Fields that are written to each member's lifecycle record, such as the lineage of a recovered cluster. */
+  /**
+   * Fields that are written to each member's lifecycle record, such as the lineage of a recovered cluster.
+   */
   readonly record?: Partial<MemberRecord>;
   /** The members to create here, with their directories, which must be empty or missing. */
   readonly targets: readonly { readonly memberId: bigint; readonly directory: string }[];
@@ -89,8 +94,12 @@ export async function restoreMembers(
   });
   for (const { directory } of otherTargets) await copyState(firstTarget.directory, directory);
   for (const { directory, memberId } of targets) {
-    await createLog(directory, cluster, memberId as MemberId, { index: restoreResult.position.index, seed: chainSeed });
-    // The cluster id may be derived from a cluster token that an earlier restore also used. So the lineage gets a nonce (`mark`), which tells the two clusters apart.
+    await createLog(directory, cluster, memberId as MemberId, {
+      index: restoreResult.position.index,
+      seed: chainSeed,
+    });
+    // The cluster id may be derived from a cluster token that an earlier restore also used. So the lineage
+    // gets a nonce (`mark`), which tells the two clusters apart.
     const lineage = {
       clusterId,
       mark: chainSeed || 1,
@@ -146,7 +155,10 @@ async function createLog(
   });
 }
 
-/** Computes the first value of the log's hash chain. It is a hash of everything that all members of the new cluster must have in common. */
+/**
+ * Computes the first value of the log's hash chain. It is a hash of everything that all members of the new
+ * cluster must have in common.
+ */
 function computeSeed(
   { clusterId, members, source, bumpRevision, jumpAbove }: RestoredCluster,
   revision: number,
@@ -156,7 +168,10 @@ function computeSeed(
   return crc32(utf8(JSON.stringify([hexId(clusterId), ids, source, revision, revisionBump])));
 }
 
-/** Throws if a former cluster had the new cluster's id. A backup is told from those of other clusters only by that id. The same is true of a cluster whose lineage has no nonce. */
+/**
+ * Throws if a former cluster had the new cluster's id. A backup is told from those of other clusters only by
+ * that id. The same is true of a cluster whose lineage has no nonce.
+ */
 function refuseFormerIds({ clusterId, formerIds }: RestoredCluster): void {
   if (!formerIds.includes(clusterId)) return;
   throw new RestoreTargetError(
