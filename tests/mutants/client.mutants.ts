@@ -28,8 +28,8 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     name: "client-never-moves",
     breaks: "a client leaves a member without quorum for one that serves",
     file: `${POLICY}/broker-choice.ts`,
-    find: "() => moveIf(() => true)",
-    replace: "() => moveIf(() => false)",
+    find: "() => moveAfterDelayIf(() => true)",
+    replace: "() => moveAfterDelayIf(() => false)",
     ...SEEDS,
   },
   {

@@ -64,7 +64,7 @@ export const GATEWAY_MUTANTS: readonly Mutant[] = [
     file: "services/raft-node/src/consensus/proposals.ts",
     find: "else proposalsAtIndex.push(pending);",
     replace:
-      "else {\n      proposalsAtIndex.forEach(supersede);\n      this.#pendingByIndex.set(index, [pending]);\n    }",
+      "else {\n      proposalsAtIndex.forEach(refuseAsSuperseded);\n      this.#pendingByIndex.set(index, [pending]);\n    }",
     suites: ["simulation", "unit:raft-node/proposals"],
   },
   {

@@ -44,8 +44,8 @@ export const HEALING_MUTANTS: readonly Mutant[] = [
     name: "spare-steps-in-at-once",
     breaks: "a spare waits for the set time",
     file: RULES,
-    find: "isUnresponsiveFor(voter.id, limits.spareAfterMs, input)",
-    replace: "isUnresponsiveFor(voter.id, 0, input)",
+    find: "isUnresponsiveFor(voter.id, limits.spareAfterMs, healInput)",
+    replace: "isUnresponsiveFor(voter.id, 0, healInput)",
     ...SCENES,
   },
   {

@@ -79,7 +79,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     name: "anchor-ignored",
     breaks: "a log that ends before its anchor has lost entries",
     file: "services/raft-node/src/startup/start-up.ts",
-    find: "knownEntries.push({ at: anchorRecord.last, chain: anchorRecord.chain });",
+    find: "onceWrittenEntries.push({ at: anchorRecord.last, chain: anchorRecord.chain });",
     replace: "",
     suites: ["simulation", "unit:raft-node/start-up"],
   },
