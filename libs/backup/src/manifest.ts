@@ -93,8 +93,9 @@ export interface Manifest extends BackupHead, BackupEnd {
   /** Identifies the backup's cluster history. Only manifests of format 2 have this label. */
   readonly label?: HistoryLabel | undefined;
   /**
-   * The backup's directory relative to the cluster's directory, if the directory is not simply named by the
-   * backup id. The path is not stored in the manifest, so a backup may be moved.
+   * Where the backup was found: its directory, relative to the cluster's directory. `undefined` if the
+   * directory's name is just the backup id. This field is not written to the manifest file, so moving a
+   * backup doesn't make its manifest wrong.
    */
   readonly path?: string | undefined;
 }

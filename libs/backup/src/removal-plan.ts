@@ -90,6 +90,7 @@ function protectionPredicate<B extends BackupRecord>(
   // Walk through the clusters that this cluster began from. Only a recovery proves that the earlier cluster
   // is gone. After a restore or a start from an old disk, the earlier cluster may still be running, and just
   // have made no backup yet.
+  // In each iteration, `descendant` is the newer of two histories, and `descendant.source` is where it began.
   for (let descendant = ownHistory; descendant.source !== undefined; descendant = descendant.source.history) {
     const { lineage: sourceLineage, ownBackups: sourceBackups } = descendant.source.history;
     const isSourceGone =

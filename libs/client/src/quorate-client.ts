@@ -490,6 +490,8 @@ export class QuorateClient implements AsyncDisposable {
     options = CALLS.range.check(options);
     const request = rangeRequest(range, options);
     const encoded = etcdserverpb.RangeRequest.encode(this.#keySpace.request(request)).finish();
+    // Only a queue worker sets this internal option. It asks the leader for ready jobs that no other worker
+    // is about to take.
     const jobOfferRequest = (options as OfferOptions)[OFFER];
     const bytes = jobOfferRequest === undefined ? encoded : withOfferRequest(encoded, jobOfferRequest);
     const { limit = 0, countOnly = false, order, sortBy = "key" } = options;

@@ -64,11 +64,12 @@ export type Message =
     };
 
 /**
- * The last entry that the sender knows to be committed. Members of older versions send `undefined`.
+ * The last entry that the sender knows to be committed. Pre-votes and their responses carry it, so that
+ * members learn of commits even without a leader. Members of older versions send `undefined`.
  *
- * The receiver may hold this entry without knowing that it is committed. It may then not have applied an
- * earlier membership change. With its outdated configuration it would ask the wrong members for votes. It
- * could also refuse its vote to a candidate with the current configuration.
+ * Without this hint, an election could get stuck. A member may have a membership change in its log without
+ * knowing that it is committed, and so still use the old set of voters. It would then ask the wrong members
+ * for votes, or refuse its vote to a candidate that uses the new set.
  */
 export type CommittedHint = EntryId | undefined;
 

@@ -80,6 +80,7 @@ export interface GatewayDependencies {
   readonly watchTransport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
+  /** Runs tasks asynchronously, in the order in which they were posted. For timers, see `clock`. */
   readonly scheduler: Scheduler;
   /** The random number generator. Its seed must be random, because it generates ids. */
   readonly prng: Prng;

@@ -185,7 +185,10 @@ export class JobDispatcher {
     }
   }
 
-  /** Called when `work` is done with a job. */
+  /**
+   * Called when the worker loop (`Queue.work`) has stopped handling a job, whether the job was finished or
+   * went back into the queue. Updates the state that decides which job is taken next.
+   */
   onJobHandled(job: Job): void {
     if (!job.isFinished) this.#readyWatch.invalidate(); // the requeued job may be the oldest ready job again
     if (job.releasedId !== undefined) this.#starvationGuard.released(job.releasedId);
@@ -360,10 +363,11 @@ export class JobDispatcher {
   }
 
   /**
-   * Puts other jobs in front of `ready` if the oldest jobs keep being released, so that they don't starve the
-   * rest. `StarvationGuard` chooses these jobs.
+   * Prevents starvation. Jobs are taken oldest first, and a released job returns to its old position. So a
+   * job that is released again and again would block all newer jobs. In that case this method reads jobs from
+   * further back in the queue, where `StarvationGuard` points, and puts them in front of `ready`.
    *
-   * @returns `undefined` if the order stays unchanged, so that the oldest jobs are next.
+   * @returns The jobs in their new order, or `undefined` if the oldest jobs stay first.
    */
   async #reorderAgainstStarvation(
     ready: readonly ReadyJob[],

@@ -369,7 +369,11 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#state === "finished";
   }
 
-  /** @internal The stored id, if the caller has released the job. */
+  /**
+   * @internal The id under which the job is stored in the queue, if the application has called `release` to
+   *   give the job back. Otherwise `undefined`. The dispatcher uses it to notice a job that is released
+   *   repeatedly.
+   */
   get releasedId(): string | undefined {
     return this.#wasReleaseCalled ? this.#storedId : undefined;
   }

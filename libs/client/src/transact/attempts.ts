@@ -245,8 +245,9 @@ export class TransactionAttempts<T> {
   }
 
   /**
-   * Performs a read for the transaction function. Only the very first read waits in the key's queue. After
-   * that read the function has seen a state, which would become stale during a wait.
+   * Performs a read for the transaction function. This client's transactions on the same key wait in a queue,
+   * so that they don't conflict. A transaction waits there only at the first read of its first attempt. Later
+   * reads don't join a queue, because the values already read would become stale during the wait.
    */
   async #queuedRead(
     scope: TransactionScope,

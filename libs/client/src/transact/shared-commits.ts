@@ -173,8 +173,9 @@ class SharedAborts implements Disposable {
 }
 
 /**
- * Returns the error for the parts of a group commit that were not aborted. If another part has cancelled the
- * shared request and the outcome is unknown, these parts get UNAVAILABLE, as in an outage.
+ * Returns the error for the callers in a group commit that did not abort. All callers share one request, so
+ * one caller's abort can cancel it for all. The others never asked for that, so they get UNAVAILABLE with an
+ * unknown outcome instead of CANCELLED. Any other error is returned unchanged.
  */
 function errorForOtherParts(error: unknown, parts: readonly GroupCommitPart[]): unknown {
   const isAbort =

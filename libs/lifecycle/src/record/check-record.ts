@@ -73,7 +73,8 @@ export function recordStatesOf(record: MemberRecord, clusterId: bigint | undefin
 }
 
 /**
- * Checks a new record against the transition tables and the entry invariants.
+ * Checks a change of the member record. For each state machine whose state has changed, its table must allow
+ * the transition, and `record` must meet the condition for entering the new state (`ENTRY_INVARIANTS`).
  *
  * @throws {InvariantError}
  */

@@ -122,8 +122,9 @@ function reportForeignClusters(
   const foreignClusterReport = foreignCluster && toOtherCluster(foreignCluster);
   const rivalCluster =
     foreignCluster === undefined || staysReady(foreignCluster) ? undefined : foreignClusterReport;
-  // The other cluster dials only the addresses that it knows. So a member that joined this cluster later is
-  // never dialed, and learns of the other cluster only from its peers.
+  // Also use what the peers report (`peers.rivals`), because this member may never see the other cluster
+  // itself. That cluster connects only to addresses that it knows, and it doesn't know members that joined
+  // this cluster later.
   return {
     otherCluster: rivalCluster ?? peers.rivals[0] ?? foreignClusterReport,
     rival: rivalCluster,

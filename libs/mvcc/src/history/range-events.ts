@@ -68,9 +68,10 @@ const RANGE_COST_IN_ROWS = 32;
  */
 const REVISION_SCAN_COST_IN_ROWS = 200;
 /**
- * How many too-old versions a scan of `history` steps over before it seeks to the next key. The number is
- * high, because a seek is expensive: it discards the rows that the engine has read ahead, which may be just
- * as many. The discarded rows don't count against the row limit.
+ * A scan of the `history` column skips rows that were superseded before the first requested revision. After
+ * this many such rows, it seeks to the next key instead of reading on. The number is high because a seek is
+ * expensive: it discards the rows that the storage engine has read ahead, which can be as many as this. The
+ * row limit doesn't count those discarded rows.
  */
 const OLDER_ROWS_BEFORE_SEEK = 512;
 /** A large row counts against the row limit as one extra row for each this many bytes. */

@@ -103,9 +103,9 @@ export class BatchEntries {
   }
 
   /**
-   * Copies the entry of a key from an earlier write step. (A log entry with many changes is written in
-   * several steps.) The key may change again within the same revision. The copy ensures that the second
-   * change then supersedes the same version as the first.
+   * Carries a key's in-memory state over from the previous write step. A log entry with many changes is
+   * written in several steps, so one revision may change a key in two of them. Both changes must record the
+   * same previous version: the one from before this revision. The copied fields remember that version.
    */
   carryOver({ key, row, changedAtRevision, supersededRevision }: LatestEntry): void {
     const entry = new LatestEntry(key, row);

@@ -76,6 +76,7 @@ export class SortedRange implements Disposable {
     const readRevision = request.revision > 0 ? request.revision : revision;
     this.#readRevision = readRevision;
     const selection = new TopVersions(request);
+    // `key` is where the next step continues the scan. It is `undefined` once the whole range has been read.
     for (let key: Uint8Array | undefined = request.key; key !== undefined;) {
       while (isSpent(this.#budget)) yield;
       key = this.#addToSelection(selection, key, readRevision, bytesMax);

@@ -42,6 +42,7 @@ export interface EventReference {
   readonly sub: number;
 }
 
+/** The metadata of one state of a key: its create revision, mod revision, version counter and lease. */
 type VersionFields = Omit<KeyValue, "key" | "value">;
 
 export function encodeLatest(

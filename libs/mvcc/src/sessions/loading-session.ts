@@ -73,12 +73,12 @@ export class LoadingSession {
 }
 
 /**
- * Removes the current version of a key without recording an event. This is needed when etcd has deleted a
- * key, and has compacted the tombstone away before it was loaded here. The version is not visible at any
- * revision from that compaction on.
+ * Deletes a key without recording a delete event. This is needed while copying from etcd, if etcd deletes a
+ * key that was already copied, and then compacts its history before the delete was copied. The event is then
+ * lost, but the key must still go: it exists at no revision from that compaction on.
  *
  * @param compaction The progress of this store's compaction.
- * @returns The version, and the freed bytes; `undefined` if the key doesn't exist.
+ * @returns The deleted key-value pair and the freed bytes; `undefined` if the key doesn't exist.
  */
 export function deleteWithoutEvent(
   { view, batch }: { readonly view: ReadView; readonly batch: WriteBatch },

@@ -28,6 +28,10 @@ export interface GatewayAuditOptions {
   /** The kinds of requests to record. */
   readonly auditLogRequests: readonly string[];
   readonly auditLogExceptUsers?: readonly string[] | undefined;
+  /**
+   * Key prefixes, percent-encoded. If any are given, a request with keys is recorded only if it touches one
+   * of them.
+   */
   readonly auditLogPrefixes?: readonly string[] | undefined;
   /**
    * What happens while the disk can't keep up with the audit log: entries are lost, or requests are refused.

@@ -84,6 +84,10 @@ export class CallCosts {
     }
   }
 
+  /**
+   * Remembers whether the last call with this `costKey` was cheap (at most `BULK_COST`). If so, the next such
+   * call is not charged the precautionary minimum cost.
+   */
   #recordCheapness(costKey: string, cost: number): void {
     if (this.#cheapCostKeys.size >= LEARNED_COSTS_MAX) this.#cheapCostKeys.clear();
     if (cost > BULK_COST) this.#cheapCostKeys.delete(costKey);

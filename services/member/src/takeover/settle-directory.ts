@@ -139,8 +139,8 @@ async function quarantineFormerData(
   const storedIdentity = readMemberIdentity(directory)!;
   if (newIdentity?.memberId === storedIdentity.memberId && newIdentity.clusterId === storedIdentity.clusterId)
     return;
-  // If `member/` holds etcd's data, the directory `broker` is quarantined too. It is not needed here any
-  // more, because a takeover keeps the broker's files in Quorate's subdirectory.
+  // Quarantine the outdated `member.json`. If `member/` now holds etcd's data, also quarantine the old
+  // `broker` directory: the coming takeover keeps the broker's files in Quorate's own subdirectory instead.
   moveInto(quarantinePath, directory, memberDirContents === "etcd" ? ["broker", MEMBER_FILE] : [MEMBER_FILE]);
   logger.warn(`${reason}, and the former data with it. The former identity of this member is quarantined`, {
     aside: quarantinePath,

@@ -12,9 +12,9 @@ export type PeerResponse =
   /** The member is also taking over data of etcd. */
   | { readonly kind: "report"; readonly report: TakeoverReport; readonly agrees: boolean }
   /**
-   * The member already runs as Quorate, so the source member (whose data the cluster continues from) was
-   * chosen. If the responder is that source, `directories` has the data directory id of each member that took
-   * part in the choice.
+   * The responding member has finished its takeover and runs as Quorate. So the members have already chosen
+   * the source: the member whose etcd data the cluster continues from. If the responder is the source,
+   * `directories` maps each member that took part in the choice to the id of its data directory.
    */
   | {
       readonly kind: "running";

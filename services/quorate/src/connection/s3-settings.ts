@@ -45,6 +45,7 @@ export async function useS3Settings(
  *   `undefined` if the operator typed it.
  */
 export async function resolveStoreAddress(target: string, knownFiles?: S3Files): Promise<string> {
+  // The address depends on the S3 settings. `using` keeps them in effect until this function returns.
   using _s3Settings = await useS3Settings(target, knownFiles);
   return await toCanonicalAddress(target);
 }

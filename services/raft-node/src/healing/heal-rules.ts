@@ -296,8 +296,9 @@ function evaluateApplicant(applicant: Applicant, healInput: HealInput): Admissio
   const joiningMember = membership.members.find(
     (other) => other.standing === "joining" && healthOf(other.id).unresponsiveMs === undefined,
   );
-  // Only one member may join at a time. But don't wait for a learner that is meant to replace a voter which
-  // is responsive again, because that learner won't be promoted.
+  // Only one member may join at a time, so wait until the joining learner is a voter. There is one exception:
+  // the learner was to replace a voter, and that voter responds again. The learner then won't be promoted, so
+  // waiting is pointless.
   if (
     joiningMember !== undefined &&
     (joiningMember.replaces === undefined || !isResponsive(joiningMember.replaces, healInput))

@@ -38,6 +38,7 @@ export interface ReadExecutorDependencies {
    */
   readonly state: { readonly stateMachine: Pick<StateMachine, "read" | "mayReadAndWrite" | "position"> };
   readonly encoder: ResultEncoder;
+  /** The outbox to the main thread. It gets the response to each read, and failures to build a response. */
   readonly reports: ActorRef<Extract<ApplierReport, { kind: "read-answer" | "answer-failed" }>>;
   readonly clock: Clock;
   /** A pool of reusable response buffers. Default: a new buffer is allocated for each response. */

@@ -176,6 +176,7 @@ export class SiteRequestHandler {
     );
   }
 
+  /** Starts answering this cluster's queries about sites, and processes the state that is already applied. */
   open(): void {
     const { view } = this.dependencies;
     const ownMemberId = view().raft.memberId;

@@ -186,8 +186,8 @@ export class WitnessChanges {
       logger.warn("can't give the voters an object of the witness", { address, why });
     this.failure = why;
     this.#consecutiveFailures += 1;
-    // Don't retry with this store: if it only sometimes lets two claims win, it would eventually pass the
-    // test by chance.
+    // The store has let two competing claims both succeed, which could cause a split brain. Don't test it
+    // again: the fault may show only sometimes, so a later test could pass by chance.
     if (error instanceof TwoWinnersError) this.#rejectedStore = { address, why };
     const backoff = BACKOFF[needsStoreTest || this.#hasUntestedVoters ? "test" : "renewal"];
     this.#nextAttemptAt = clock.now() + backOffMs(backoff, this.#consecutiveFailures);

@@ -97,11 +97,19 @@ export class EventPublisher {
   /**
    * Stops publishing, and marks the events up to `revision` as done, so that they won't be published later
    * either.
+   *
+   * @param hub The fan-out's registry of watchers, if it has one. See {@link onElection}.
    */
   suppress(hub: WatchHub | undefined, revision: Revision): void {
     this.onElection(hub, { kind: "publisher-election", isElected: false, published: revision });
   }
 
+  /**
+   * Starts or stops publishing, depending on whether this fan-out was elected as the publisher.
+   *
+   * @param hub The fan-out's registry of watchers, from which the publisher gets its events. `undefined`
+   *   while the fan-out has no feed from a raft-node.
+   */
   onElection(hub: WatchHub | undefined, { isElected, published }: PublisherElectionMessage): void {
     if (published > this.#publishedRevision) this.#publishedRevision = published;
     if (hub === undefined) return;

@@ -84,7 +84,10 @@ export class UnaryRange implements Abandonable {
   #reservation: MemoryReservation | undefined;
   /** The call's deadline. Set only for a large response, which may have to wait for memory. */
   #deadlineTimer: Timer | undefined;
-  /** True after a node has deferred this sorted range, because the range is too long to read in one step. */
+  /**
+   * Whether the next request asks the member to read this sorted range in several steps. Set after the member
+   * has returned no keys for it, as it does if the range is too long to sort in one step.
+   */
   #needsSteps = false;
   /** True while the range may still fall back to a multi-part response. The fallback is tried only once. */
   #canFallBackToParts: boolean;

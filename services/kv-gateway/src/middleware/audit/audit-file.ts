@@ -231,6 +231,9 @@ export class AuditFile {
   /**
    * Handles a file that somebody has deleted, renamed or truncated. Writing then resumes at the start of a
    * line.
+   *
+   * @param chunk The audit lines that are being written. A line of it that was only partly written is written
+   *   again in full.
    */
   async #checkFile(chunk: Buffer): Promise<void> {
     const { path } = this.options;

@@ -225,6 +225,10 @@ export class AuthView {
     return this.#access?.state.users.size === 0 && !this.#access.state.isEnabled;
   }
 
+  /**
+   * Whether a waiter may continue with the cached auth state when no quorum can confirm that state. It may if
+   * it asks for no particular auth version, and the cache shows no users and authentication disabled.
+   */
   #needsNoQuorum({ version }: AuthStateWaiter): boolean {
     return version === undefined && this.#hasNoUsers;
   }

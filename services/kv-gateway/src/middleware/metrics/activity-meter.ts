@@ -101,6 +101,10 @@ export class ActivityMeter implements CallListener {
   #lastAddress = "";
   #lastHost = "";
 
+  /**
+   * @param options.prefixDepth How many path segments of a key form the prefix under which its requests are
+   *   counted. With 2, `/registry/pods/default/web` counts under `/registry/pods/`.
+   */
   constructor(
     { prefixDepth }: { readonly prefixDepth: number },
     private readonly clock: Clock,
@@ -257,6 +261,7 @@ function describeSlowRequest(call: RoutedCall, now: number): Omit<SlowRequest, "
   const { startedAt, attempt } = call;
   const sentAt = attempt?.sentAt ?? now;
   const memberWaits = readMemberWaits(attempt?.responseHeaders);
+  // The network time is what remains of the round trip after subtracting each wait that the member reported.
   const networkMs = Object.values(memberWaits).reduce((remainingMs, ms) => remainingMs - ms, now - sentAt);
   return {
     operation: operationOf(call),
