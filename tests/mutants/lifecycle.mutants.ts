@@ -220,6 +220,8 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     find: "return supersedes(copy.lineage, other.lineage);",
     replace: "return false;",
     ...LIVES,
+    // The planner then refuses, and the simulated operator names the right copy.
+    suites: ["unit:lifecycle/recovery-plan"],
   },
   {
     name: "recover-trusts-terms-after-a-rollback",

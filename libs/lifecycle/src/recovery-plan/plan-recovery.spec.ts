@@ -172,6 +172,20 @@ describe("planRecovery", () => {
     expect(run(scene, { use: "m1", yes: true }).end).toBe(refusal);
   });
 
+  it("doesn't even ask the operator while a voter writes to the witness", () => {
+    const { end, asked } = run({ witness: witness(OPEN, 1), laterWitness: witness(OPEN, 2) });
+    expect([...asked, end]).toEqual(["survey", "witness", "laterWitness", "witness-note"]);
+  });
+
+  it("chooses the backup of a recovered cluster over a disk of the cluster that it has replaced", () => {
+    const lineage = { clusterId: 9n, ancestors: [{ clusterId: 7n, replacedAt: 5 }] };
+    const recoveredBackup = { ...BACKUP, lineage };
+    expect(run({ survey: survey({ copies: [HERE, recoveredBackup] }) })).toMatchObject({
+      end: "order",
+      plan: { chosen: recoveredBackup },
+    });
+  });
+
   it("restores no backup under a raft-node that runs", () => {
     const found = survey({ copies: [HERE, BACKUP] });
     const directory = { isSeparateNode: true, isRunning: true };
