@@ -6,7 +6,7 @@ import { repositoryRoot } from "../../harness/repository";
 
 /** A number in the source code at which the product behaves differently. */
 export interface ProductLimit {
-  /** The name of the constant or option, such as `REQUEST_BYTES_MAX`. */
+  /** The name of the constant or option, such as `DEFAULT_MAX_REQUEST_BYTES`. */
   readonly name: string;
   /** The source file, relative to the repository. */
   readonly file: string;

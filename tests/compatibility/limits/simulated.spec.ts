@@ -52,7 +52,7 @@ whereEtcdIsInstalled("requests around every limit, to simulated members", () => 
   );
 });
 
-const MESSAGE_BYTES_MAX = limitNamed("REQUEST_BYTES_MAX") + limitNamed("MESSAGE_OVERHEAD_BYTES");
+const MESSAGE_BYTES_MAX = limitNamed("DEFAULT_MAX_REQUEST_BYTES") + limitNamed("MESSAGE_OVERHEAD_BYTES");
 
 /** A real gateway refuses larger messages before it reads them. Simulated gateways don't. */
 function isReceived({ method, request }: KvRequest): boolean {

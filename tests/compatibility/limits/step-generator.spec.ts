@@ -9,7 +9,7 @@ const SEEDS = 3000;
 
 describe("requests around limits", () => {
   it("are drawn just below, at and just above every limit in the source code", () => {
-    const largest = 2 * limitNamed("REQUEST_BYTES_MAX");
+    const largest = 2 * limitNamed("DEFAULT_MAX_REQUEST_BYTES");
     const drawn = new Set<number>();
     const numbers = new BorderNumbers(seededPrng(1));
     for (let draw = 0; draw < SEEDS; draw += 1) drawn.add(numbers.bytes(0, largest));

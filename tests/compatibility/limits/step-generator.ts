@@ -38,7 +38,7 @@ export const stepClasses = [
 ] as const;
 export type StepClass = (typeof stepClasses)[number];
 
-const REQUEST_BYTES_MAX = limitNamed("REQUEST_BYTES_MAX");
+const REQUEST_BYTES_MAX = limitNamed("DEFAULT_MAX_REQUEST_BYTES");
 const REQUEST_OVERHEAD_MAX = limitNamed("PROPOSAL_OVERHEAD_BYTES");
 /** Concurrent calls with large data. */
 const LARGE_AT_ONCE = 8;

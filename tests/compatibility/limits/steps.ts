@@ -2,7 +2,7 @@ import type { etcdserverpb } from "@quorate/protocol";
 import { prefixEnd, type KvRequest } from "../etcd/request-generator";
 import { limitNamed } from "./product-limits";
 
-export const OPERATIONS_MAX = limitNamed("TXN_OPS_MAX");
+export const OPERATIONS_MAX = limitNamed("DEFAULT_MAX_TXN_OPS");
 
 /** Requests for both servers. The next step begins after their responses. */
 export type Step =

@@ -40,7 +40,7 @@ export interface ReassemblerDependencies {
 }
 
 /** The estimated memory of the objects that track one message. */
-const MESSAGE_OVERHEAD_BYTES = 1024;
+const MESSAGE_BOOKKEEPING_BYTES = 1024;
 
 interface SenderState {
   /** The sender's incomplete messages, ordered by the arrival of their first part. */
@@ -57,7 +57,7 @@ class IncompleteMessage implements PartialRequest {
    * The memory that the message really uses: the parts that have arrived, plus overhead. The unwritten pages
    * of `payload` take no physical memory.
    */
-  arrivedBytes = MESSAGE_OVERHEAD_BYTES;
+  arrivedBytes = MESSAGE_BOOKKEEPING_BYTES;
   /** The message is dropped if no further part has arrived by this time. */
   deadline: Instant = Infinity;
   /**
