@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { systemClock } from "@quorate/base";
+import { KEY_BYTES_MAX } from "@quorate/mvcc";
 import { startNatsServer, type NatsServer } from "@quorate/testing";
 import { NatsTransport } from "@quorate/transport-nats";
 import * as fc from "fast-check";
@@ -196,14 +197,17 @@ describe("a plain NATS client", () => {
     "lease.timetolive": async (bytes, format, name) => {
       const granted = await call("lease.grant", "etcdserverpb.Lease/LeaseGrant", { TTL: "600" });
       const ID = granted.json.ID!;
-      for (let at = 0, left = bytes; left > 0; at += 1, left -= PIECE_BYTES) {
-        const key = base64(`${name}/${at}`.padEnd(Math.min(left, PIECE_BYTES), "k"));
-        await call("kv.put", "etcdserverpb.KV/Put", { key, lease: ID });
+      let stored = 0;
+      while (stored < bytes) {
+        const key = `${name}/${stored}/`.padEnd(Math.min(bytes - stored, KEY_BYTES_MAX), "k");
+        const { error } = await call("kv.put", "etcdserverpb.KV/Put", { key: base64(key), lease: ID });
+        expect(error).toBeUndefined();
+        stored += key.length;
       }
       const request = { ID, keys: true };
       const response = await call("lease.timetolive", "etcdserverpb.Lease/LeaseTimeToLive", request, format);
       await call("lease.revoke", "etcdserverpb.Lease/LeaseRevoke", { ID });
-      return { response, got: () => sum(response.json.keys!.map((value) => valueOf({ value }))) };
+      return { response, got: () => sum(response.json.keys!.map((value) => valueOf({ value }))), stored };
     },
   };
 
