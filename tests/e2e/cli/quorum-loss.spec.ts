@@ -95,6 +95,7 @@ describe("the command line without a majority", () => {
     );
     const given: Readonly<Record<string, readonly string[]>> = {
       put: ["k", "v"],
+      del: ["k"],
       import: [file],
       export: ["--output", join(dataDir, "../exported")],
       elect: ["--listen", "name"],
@@ -108,6 +109,7 @@ describe("the command line without a majority", () => {
       "quota remove": ["k"],
       "queue retry": ["q", "id"],
       "queue delete-dead": ["q", "id"],
+      "queue reschedule": ["q", "id", "--delay", "1s"],
     };
     // The broker is a process of its own, which goes on taking requests.
     const [, broker] = /^listen: "(.*)"$/m.exec(

@@ -1,5 +1,11 @@
 import { pause } from "@quorate/base";
-import { QuorateError, QuotaError, type CallOptions, type QuorateClient } from "@quorate/client";
+import {
+  QuorateError,
+  QuotaError,
+  type CallOptions,
+  type KeyRange,
+  type QuorateClient,
+} from "@quorate/client";
 import { fetchHomeMemberStatus } from "./unresponsive-members";
 
 /**
@@ -50,10 +56,22 @@ export async function requireQuorum(client: Pick<QuorateClient, "members">): Pro
  * but would try to connect forever. Other errors are ignored here, because the watch reports them itself.
  */
 export async function requireReachable(client: Pick<QuorateClient, "status" | "inspection">): Promise<void> {
-  await fetchHomeMemberStatus(client).catch((error: unknown) => {
-    if (error instanceof QuorateError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.code))
-      throw error;
-  });
+  await fetchHomeMemberStatus(client).catch(throwIfUnavailable);
+}
+
+/**
+ * Throws within the command's timeout if the cluster can't serve a read. Unlike `requireQuorum`, this needs
+ * only access to the range. It reads a single key, so the size of the range doesn't matter.
+ */
+export async function requireReadable(
+  client: Pick<QuorateClient, "range">,
+  { start }: KeyRange,
+): Promise<void> {
+  await client.range({ start }, { keysOnly: true }).catch(throwIfUnavailable);
+}
+
+function throwIfUnavailable(error: unknown): void {
+  if (error instanceof QuorateError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.code)) throw error;
 }
 
 /** Retries a call after temporary errors, and passes it the timeout to use. The call must be idempotent. */

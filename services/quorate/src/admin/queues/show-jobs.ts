@@ -4,6 +4,7 @@ import { truncateText } from "@quorate/inspection";
 import { cursorProblem, JOB_STATES, PAGE_JOBS_MAX } from "@quorate/queue";
 import { Option, type Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
+import { parseRequestTimeoutMs } from "../../connection/cluster-resolver";
 import { withClient } from "../../connection/connection";
 import { jsonLine, table, textLine, textLines, wantsJson, type JsonObject } from "../../output/output-format";
 import { CommandError, usageError } from "../../terminal/command-error";
@@ -53,8 +54,9 @@ export function showCommand(): Command {
     .argument("<id>")
     .action((queueName: string, id: string, flags: OutputFlags) => {
       const isJson = wantsJson(flags);
+      const timeoutMs = parseRequestTimeoutMs(flags);
       return withClient(flags, async (client) => {
-        const job = await queueNamed(queueName, client).get(id);
+        const job = await queueNamed(queueName, client).get(id, { timeoutMs });
         if (job === undefined)
           throw new CommandError(`The queue ${queueName} has no job ${id}. A finished job is deleted.`, 1);
         process.stdout.write(isJson ? jsonLine(jobToJson(job)) : textLines(formatJobLines(job)));

@@ -19,7 +19,7 @@ describe("undelete", () => {
       deletedKeys: () => ({ keys, lastRevision: 3, compactRevision: 0, more: false }),
       txn: jest.fn(() => ({ else: () => ({ commit: () => Promise.reject(refusal) }) })),
       get: async (wanted: Uint8Array) => keys.find(({ key }) => key === wanted)?.previous,
-      range: () => ({ header: { revision: 3 } }),
+      range: async () => ({ header: { revision: 3 } }),
     };
     for (const output of [process.stdout, process.stderr]) jest.spyOn(output, "write").mockReturnValue(true);
     jest.mocked(withClient).mockImplementation((_flags, work) => work(client as never, {} as never));
