@@ -254,7 +254,7 @@ export class Raft {
       this.#follow(message.term, from);
     }
     if (message.kind === "vote") respondToVote(this.#member, this.#role, from, message);
-    else this.#role.receive(from, message);
+    this.#role.receive(from, message);
   }
 
   /**

@@ -15,6 +15,8 @@ type OfKind<Kind extends Message["kind"]> = Extract<Message, { kind: Kind }>;
 type EffectOfKind<Kind extends RaftEffect["kind"]> = Extract<RaftEffect, { kind: Kind }>;
 
 export interface LoneMemberOptions {
+  /** Default: 1. */
+  readonly id?: number;
   readonly voters?: number;
   readonly learners?: readonly number[];
   /** The terms of the entries in its log. */
@@ -38,7 +40,7 @@ export const term = (value: number): Term => value as Term;
 export const logIndex = (index: number): LogIndex => index as LogIndex;
 
 /**
- * Member 1 alone: the test plays the other members. Its disk and state machine complete everything at once,
+ * One member alone: the test plays the other members. Its disk and state machine complete everything at once,
  * unless `defersWrites` or `defersApplies` is set. Its effects are kept until the test takes them.
  */
 export class LoneMember {
@@ -65,7 +67,7 @@ export class LoneMember {
     this.raft = new Raft(
       {
         ...RAFT_DEFAULTS,
-        memberId: member(1),
+        memberId: member(options.id ?? 1),
         applyBytesMax: options.applyBytesMax ?? RAFT_DEFAULTS.applyBytesMax,
         logKeepBytesMax: options.logKeepBytesMax ?? RAFT_DEFAULTS.logKeepBytesMax,
         pendingReadsMax: options.pendingReadsMax ?? RAFT_DEFAULTS.pendingReadsMax,

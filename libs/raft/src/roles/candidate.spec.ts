@@ -29,6 +29,26 @@ describe("a campaign", () => {
     expect(one.status.role).toBe("candidate");
   });
 
+  it.each([
+    ["a higher id", 1, 2, 2],
+    ["a lower id", 2, 1, 4],
+  ])("begins again soon beside a rival with %s", (_, id, rival, ticks) => {
+    const one = new LoneMember({ id });
+    one.becomeCandidate(rival);
+    one.receive(rival, { kind: "vote", term: term(1), last: LAST, transfer: false });
+    one.tick(ticks - 1);
+    expect(one.status.role).toBe("candidate");
+    one.tick(1);
+    expect(one.status.role).toBe("pre-candidate");
+  });
+
+  it("waits a whole election timeout for votes if it has no rival", () => {
+    const one = new LoneMember();
+    one.becomeCandidate(2);
+    one.tick(9);
+    expect(one.status.role).toBe("candidate");
+  });
+
   it("ends when the members change", () => {
     const one = new LoneMember();
     one.becomeCandidate(2);

@@ -13,6 +13,12 @@ import type { RoleBehaviour, Transitions } from "./role-behaviour";
 type VoteValue = boolean | "unsure";
 
 /**
+ * Candidates of the same term may have split the vote. They campaign again this many ticks apart, in the
+ * order of their ids, and don't wait for an election timeout.
+ */
+const SPLIT_VOTE_SPACING_TICKS = 2;
+
+/**
  * Asks for votes. A "pre-candidate" (thesis §9.6) keeps its term and first asks whether it *would* get the
  * votes, so a member that can't win doesn't disturb the others.
  */
@@ -31,6 +37,9 @@ export class CandidateRole implements RoleBehaviour {
    */
   readonly #isTransfer: boolean;
   readonly #votes = new Map<MemberId, VoteValue>();
+  /** The other candidates of this term. */
+  readonly #rivals = new Set<MemberId>();
+  #ticksWithRivals = 0;
 
   constructor(
     role: "pre-candidate" | "candidate",
@@ -68,7 +77,8 @@ export class CandidateRole implements RoleBehaviour {
   tick(): void {
     this.#claimWitnessIfDue();
     this.#member.timer.tick();
-    if (!this.#member.timer.expired) return;
+    if (this.#rivals.size > 0) this.#ticksWithRivals += 1;
+    if (!this.#member.timer.expired && !this.#isDueAfterSplitVote) return;
     if (this.#member.mayCampaign) this.#transitions.preCampaign();
     else this.#transitions.follow(this.#member.term, undefined);
   }
@@ -87,6 +97,9 @@ export class CandidateRole implements RoleBehaviour {
         const isCounted = vote !== false && staleCandidateGuard.permits(log, message.committed);
         return this.#recordVote(from, isCounted ? vote : false);
       }
+      case "vote":
+        if (this.role === "candidate") this.#rivals.add(from);
+        return;
       case "vote-response":
         if (this.role === "candidate") this.#recordVote(from, toVoteValue(message));
         return;
@@ -144,6 +157,11 @@ export class CandidateRole implements RoleBehaviour {
   flush(): void {}
 
   leave(): void {}
+
+  get #isDueAfterSplitVote(): boolean {
+    const rank = [...this.#rivals].filter((rival) => rival < this.#member.id).length;
+    return this.#ticksWithRivals >= (rank + 1) * SPLIT_VOTE_SPACING_TICKS;
+  }
 
   /** Records a member's vote. Only its first response counts. */
   #recordVote(from: MemberId, vote: VoteValue): void {
