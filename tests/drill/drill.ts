@@ -1,11 +1,10 @@
-// `npm run drill`. It exits with 0 if only expected failures occur, with 1 if others do, and with 2 if it
+// `npm run drill`. It exits with 0 if all cells pass, with 1 if one fails, and with 2 if it
 // can't run.
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { Command, InvalidArgumentError, Option } from "commander";
 
 import { median } from "../performance/figures";
-import { knownFaultsIn, unexpectedResults } from "./expected-failures";
 import { runPlan } from "./run-plan";
 import {
   randomPlan,
@@ -87,13 +86,13 @@ async function main(flags: Flags): Promise<void> {
   for (const plan of plans) {
     const { seed, topology, events } = plan;
     if (seed !== undefined) print(`Seed ${seed}: ${events.join(", ")}`);
-    const unexpected = await runPlan(plan, { onCell, onKept });
+    const findings = await runPlan(plan, { onCell, onKept });
     const repeatFlags =
       seed === undefined ? `--topology ${topology} --event ${events.join(" ")}` : `--seed ${seed}`;
-    if (unexpected.length > 0) failures.push("", ...unexpected, `Again: npm run drill -- ${repeatFlags}`);
+    if (findings.length > 0) failures.push("", ...findings, `Again: npm run drill -- ${repeatFlags}`);
   }
   if (runs > 1) printMedians(cells);
-  print(failures.length === 0 ? "\nNothing failed unexpectedly." : failures.join("\n"));
+  print(failures.length === 0 ? "\nNothing failed findingsly." : failures.join("\n"));
   process.exitCode = failures.length === 0 ? 0 : 1;
 }
 
@@ -130,18 +129,15 @@ function wholeNumber(text: string): number {
 
 function printCell(cell: Cell): void {
   const { topology, event, slowest, afterRepair, lost, findings } = cell;
-  const unexpected = unexpectedResults(cell);
-  let verdict = findings.length > 0 ? "expected failure" : "ok";
-  if (unexpected.length > 0) verdict = "FAILED";
   printRow(
     topology,
     event,
     `${seconds(slowest.waitedMs)} ${slowest.part}`,
     afterRepair === undefined ? "" : seconds(afterRepair.waitedMs),
     `${lost}`,
-    verdict,
+    findings.length > 0 ? "FAILED" : "ok",
   );
-  for (const line of [...knownFaultsIn(cell), ...unexpected]) print(`    ${line}`);
+  for (const line of findings) print(`    ${line}`);
 }
 
 function printMedians(cells: readonly Cell[]): void {

@@ -7,7 +7,6 @@ import type { Readable } from "node:stream";
 
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
 import { temporaryDirectory } from "../harness/temporary-directory";
-import { unexpectedResults } from "./expected-failures";
 import type { Cell, Plan } from "./table";
 
 /**
@@ -29,7 +28,7 @@ const JOURNAL_TAIL_CHARS = 2000;
 export interface RunOptions {
   readonly onCell: (cell: Cell) => void;
   /**
-   * If set, the logs and data of runs without unexpected failures are kept too. It is called with each such
+   * If set, the logs and data of runs without failures are kept too. It is called with each such
    * directory.
    */
   readonly onKept?: ((directory: string) => void) | undefined;
@@ -39,7 +38,7 @@ export interface RunOptions {
  * Runs all events of a plan. If an event leaves the cluster or the application broken, the remaining events
  * get a new cluster and application.
  *
- * @returns What the list of expected failures doesn't explain, and where the logs are.
+ * @returns The findings, and where the logs are.
  */
 export async function runPlan(plan: Plan, options: RunOptions): Promise<string[]> {
   if (plan.events.length === 0) return [];
@@ -59,25 +58,25 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<string[]
     killSignal: "SIGKILL",
   });
   closeSync(journal);
-  const unexpected: string[] = [];
+  const findings: string[] = [];
   let eventsDone = 0;
   createInterface({ input: child.stdio[3] as Readable }).on("line", (line) => {
     const cell = JSON.parse(line) as Cell;
     eventsDone += 1;
-    unexpected.push(...unexpectedResults(cell).map((text) => `${cell.topology} ${cell.event}: ${text}`));
+    findings.push(...cell.findings.map((text) => `${cell.topology} ${cell.event}: ${text}`));
     options.onCell(cell);
   });
   await once(child, "close");
   if (child.exitCode !== 0) {
     const end = readFileSync(journalPath, "utf8").slice(-JOURNAL_TAIL_CHARS);
-    unexpected.push(
+    findings.push(
       `${plan.topology} ${plan.events[eventsDone]}: the set-up failed or the application crashed:\n${end}`,
     );
     // A set-up that has failed would fail again for each further event.
     eventsDone = eventsDone === 0 ? plan.events.length : eventsDone + 1;
   }
-  if (unexpected.length > 0) unexpected.push(`The logs and data are in ${directory.path}.`);
+  if (findings.length > 0) findings.push(`The logs and data are in ${directory.path}.`);
   else if (options.onKept === undefined) await directory[Symbol.asyncDispose]();
   else options.onKept(directory.path);
-  return [...unexpected, ...(await runPlan({ ...plan, events: plan.events.slice(eventsDone) }, options))];
+  return [...findings, ...(await runPlan({ ...plan, events: plan.events.slice(eventsDone) }, options))];
 }

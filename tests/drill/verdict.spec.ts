@@ -4,9 +4,8 @@ import { Ledger } from "./application/ledger";
 import { Deliveries, ApplicationPart, Progress, type Call } from "./application/progress";
 import { longestWait, SLOW_CALL_MS, waitAfterFault } from "./application/waits";
 import { checkEqual, type Contents } from "./contents";
-import { unexpectedResults, type ExpectedFailure } from "./expected-failures";
 import { parseKeptRevision } from "./installation/installation";
-import { randomPlan, eventsOf, TOPOLOGIES, type Cell } from "./table";
+import { randomPlan, eventsOf, TOPOLOGIES } from "./table";
 import { brokenInvariants, judgeSingleFailure, judgeWaits } from "./verdict";
 
 describe("the ledger", () => {
@@ -57,27 +56,6 @@ describe("the checks of the store", () => {
     expect(brokenInvariants(changed)).toEqual([expect.stringMatching(`^${check}: `)]);
     expect(() => checkEqual("a copy", changed, SOUND)).toThrow(key);
     expect(() => checkEqual("a copy", SOUND, changed)).toThrow(key);
-  });
-});
-
-describe("an expected failure", () => {
-  const entry: ExpectedFailure = {
-    fault: "Deaf.",
-    topologies: ["members"],
-    events: ["pause"],
-    findings: /^stalled/,
-  };
-  const cell = (findings: string[], event = "pause") =>
-    ({ topology: "members", event, findings }) as unknown as Cell;
-
-  it("hides only its own findings in its own cells", () => {
-    expect(unexpectedResults(cell(["stalled: a", "loss: b"]), [entry])).toEqual(["loss: b"]);
-    expect(unexpectedResults(cell(["stalled: a"], "crash"), [entry])).toEqual(["stalled: a"]);
-  });
-
-  it("must occur, unless it depends on chance", () => {
-    expect(unexpectedResults(cell([]), [entry])).toEqual([expect.stringContaining("did not occur")]);
-    expect(unexpectedResults(cell([]), [{ ...entry, dependsOn: "timing" }])).toEqual([]);
   });
 });
 

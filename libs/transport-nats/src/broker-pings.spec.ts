@@ -38,7 +38,7 @@ describe("BrokerPings", () => {
     expect(other.broker.pingedAt).toEqual([500, 1000, 1500]);
   });
 
-  it("lets connections to one broker take turns, and gives all up within 2 s of silence", async () => {
+  it("lets connections to one broker take turns, and gives all up within 1.5 s of silence", async () => {
     const time = new VirtualTime();
     const shared = new BrokerPings({}, time);
     const all = Array.from({ length: 6 }, () => start(time, shared).broker);
@@ -51,7 +51,7 @@ describe("BrokerPings", () => {
     for (const broker of all) broker.responses = false;
     time.advance(1000);
     expect([shared.haveResponses, ...all.map(({ stale }) => stale)]).toEqual([false, 0, 0, 0, 0, 0, 0]);
-    time.advance(1000);
+    time.advance(500);
     expect([shared.haveResponses, ...all.map(({ stale }) => stale)]).toEqual([false, 1, 1, 1, 1, 1, 1]);
   });
 

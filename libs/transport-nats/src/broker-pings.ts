@@ -34,12 +34,17 @@ const PING_INTERVALS_PER_CYCLE = 3;
 /**
  * Pings a broker to detect that it hangs. The `nats` library can do this too, but there each connection has
  * its own timer that wakes the process, and a member has six connections. Here the connections to one broker
- * share a timer and are pinged round-robin. Once a connection misses a pong, all connections are pinged.
+ * share a timer and are pinged round-robin. Once a connection misses a pong, all connections are pinged. If
+ * nothing arrives on any of them, they are all given up together.
  */
 export class BrokerPings {
   #pingStates: PingState[] = [];
   #timer: Timer | undefined;
   #roundRobinIndex = 0;
+  /** Whether anything has arrived on any connection since the last tick. */
+  #hasReceived = false;
+  /** For how many ticks in a row a ping was outstanding, and nothing has arrived. */
+  #silentTicks = 0;
 
   constructor(
     private readonly options: BrokerPingsOptions,
@@ -76,6 +81,7 @@ export class BrokerPings {
   #tick(): void {
     for (const state of this.#pingStates) {
       const bytes = state.connection.receivedBytes();
+      if (bytes !== state.receivedBytes) this.#hasReceived = true;
       // On a slow link, a pong may be queued behind a large message. So any received byte counts as proof
       // that the broker is alive.
       if (bytes !== state.receivedBytes || !state.connection.isConnected()) state.unanswered = 0;
@@ -83,6 +89,9 @@ export class BrokerPings {
     }
     const connected = this.#connectedPingStates();
     const isResponseMissing = connected.some(({ unanswered }) => unanswered > 0);
+    this.#silentTicks = isResponseMissing && !this.#hasReceived ? this.#silentTicks + 1 : 0;
+    this.#hasReceived = false;
+    for (const state of connected) state.unanswered = Math.max(state.unanswered, this.#silentTicks);
     const pingCount = isResponseMissing
       ? connected.length
       : Math.ceil(connected.length / PING_INTERVALS_PER_CYCLE);
@@ -102,6 +111,9 @@ export class BrokerPings {
     }
     state.unanswered += 1;
     // A ping that fails because the connection has ended doesn't count as unanswered.
-    state.connection.ping().then(resetUnansweredCount, resetUnansweredCount);
+    state.connection.ping().then(() => {
+      this.#hasReceived = true;
+      resetUnansweredCount();
+    }, resetUnansweredCount);
   }
 }

@@ -197,7 +197,7 @@ export class Consensus implements ActorRef<RaftMessage> {
     );
     transport.onStatus((status) => {
       logger.info("broker connection changed", { status });
-      if (status !== "connected") return;
+      if (status !== "connected") return this.#leaderLossDetector.disconnected();
       this.#leaderLossDetector.reconnected();
       this.leaderNotices.republish();
     });

@@ -14,20 +14,24 @@ function start(memberId = B) {
   const told: RaftMessage[] = [];
   const heartbeats: number[] = [];
   const probes: { readonly to: MemberId; readonly settled: (nobody: boolean) => void }[] = [];
+  const direct = new Set<MemberId>();
   const probe = new LeaderLossDetector(
     { memberId, heartbeatMs: 100, afterReconnectionMs: 1000 },
     {
       clock: time,
       logger: SILENT_LOGGER,
       raft: { tell: (message) => told.push(message) },
-      peers: { probe: (to, _withinMs, settled) => void probes.push({ to, settled }) },
+      peers: {
+        probe: (to, _withinMs, settled) => void probes.push({ to, settled }),
+        hasDirectConnection: (to) => direct.has(to),
+      },
       onHeartbeat: () => heartbeats.push(time.now()),
       voters: () => [C, A, B],
     },
   );
   probe.leadershipChanged({ role: "follower", term: TERM, leader: A });
   const respond = (nobody: boolean): void => probes.shift()!.settled(nobody);
-  return { time, told, probes, probe, respond, heartbeats };
+  return { time, told, probes, probe, respond, heartbeats, direct };
 }
 
 describe("LeaderLossDetector", () => {
@@ -93,6 +97,32 @@ describe("LeaderLossDetector", () => {
     probe.leadershipChanged({ role: "follower", term, leader });
     time.advance(140);
     expect(told).toHaveLength(2);
+  });
+
+  describe("if no broker knows whether the leader has a subscription", () => {
+    type Setup = ReturnType<typeof start>;
+    it.each<[string, boolean, (setup: Setup) => unknown]>([
+      ["its direct connection has closed", true, ({ direct }) => direct.clear()],
+      ["its direct connection is open", false, () => undefined],
+      [
+        "this member has lost its own broker",
+        false,
+        ({ direct, probe }) => [direct.clear(), probe.disconnected()],
+      ],
+      [
+        "heartbeats come through the brokers again",
+        false,
+        ({ direct, probe }) => [direct.clear(), probe.onMessages(A, [HEARTBEAT])],
+      ],
+    ])("and %s, it reports the leader as lost: %s", (_, isLost, happen) => {
+      const setup = start();
+      setup.direct.add(A);
+      setup.probe.onMessages(A, [HEARTBEAT]);
+      setup.time.advance(200);
+      happen(setup);
+      setup.respond(false);
+      expect(setup.told).toEqual(isLost ? [{ kind: "leader-lost", leader: A, term: TERM }] : []);
+    });
   });
 
   it("does not campaign on a learner", () => {

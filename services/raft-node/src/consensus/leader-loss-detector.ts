@@ -44,12 +44,12 @@ const STARTUP_CAMPAIGN_TIMING = { firstMs: 200, nextMs: 100, campaignsMax: 8 };
 /**
  * Detects the loss of a leader long before the election timeout. When a heartbeat is late, it asks the broker
  * whether the leader still has a subscription. A broker knows at once when a process has ended, because the
- * connection ends.
+ * connection ends. If the leader's own broker hangs, no broker can tell. But the leader then closes its direct
+ * connections, which counts the same.
  *
  * Invariants:
- * - Only "no responders" counts. A timeout, a response, or a broken connection of this member proves nothing.
- *   A paused or slow process keeps its subscriptions, so a leader never loses its leadership only because of
- *   load.
+ * - A timeout, a response, or the loss of this member's own broker proves nothing. A paused or slow process
+ *   keeps its subscriptions and connections, so a leader never loses its leadership only because of load.
  * - A wrong result is harmless. Members that still get heartbeats refuse their vote, and the leader's next
  *   heartbeat ends the campaign. A broken route between two brokers makes the leader look lost only to the
  *   members behind it.
@@ -57,6 +57,8 @@ const STARTUP_CAMPAIGN_TIMING = { firstMs: 200, nextMs: 100, campaignsMax: 8 };
 export class LeaderLossDetector {
   #currentLeader: CurrentLeader | undefined;
   #lastHeartbeatAt = 0;
+  /** Whether this member had a direct connection to the leader at the last heartbeat. */
+  #hadDirectConnection = false;
   /** The leader isn't probed before this time, because this member has only just reconnected to a broker. */
   #noProbeBefore = -Infinity;
   #checkTimer: Timer | undefined;
@@ -76,6 +78,7 @@ export class LeaderLossDetector {
          * reports "no responders".
          */
         probe(to: MemberId, withinMs: number, settled: (hasNoResponders: boolean) => void): void;
+        hasDirectConnection(to: MemberId): boolean;
       };
       /** Called with each heartbeat of the leader. */
       readonly onHeartbeat: () => void;
@@ -88,6 +91,7 @@ export class LeaderLossDetector {
     this.#checkTimer?.cancel();
     this.#currentLeader = role === "follower" && leader !== undefined ? { leader, term } : undefined;
     this.#lastHeartbeatAt = this.dependencies.clock.now();
+    this.#hadDirectConnection = false;
     if (this.#currentLeader !== undefined) this.#scheduleCheck(this.#heartbeatLateAfterMs);
     // A later term means that another member is campaigning. A campaign of this member would only delay that
     // election.
@@ -114,7 +118,13 @@ export class LeaderLossDetector {
   onMessages(from: MemberId, messages: readonly Message[]): void {
     if (from !== this.#currentLeader?.leader || !messages.some(({ kind }) => kind === "heartbeat")) return;
     this.#lastHeartbeatAt = this.dependencies.clock.now();
+    this.#hadDirectConnection = this.dependencies.peers.hasDirectConnection(from);
     this.dependencies.onHeartbeat();
+  }
+
+  /** This member has lost its broker, and has closed its direct connections itself. */
+  disconnected(): void {
+    this.#hadDirectConnection = false;
   }
 
   reconnected(): void {
@@ -141,21 +151,24 @@ export class LeaderLossDetector {
     const now = this.dependencies.clock.now();
     const probeDueAt = Math.max(this.#lastHeartbeatAt + this.#heartbeatLateAfterMs, this.#noProbeBefore);
     if (now < probeDueAt) return this.#scheduleCheck(probeDueAt - now);
-    this.dependencies.peers.probe(currentLeader.leader, this.options.heartbeatMs, (hasNoResponders) => {
+    const { peers } = this.dependencies;
+    peers.probe(currentLeader.leader, this.options.heartbeatMs, (hasNoResponders) => {
       if (this.#currentLeader !== currentLeader) return;
-      if (hasNoResponders && this.#lastHeartbeatAt < now) this.#onLeaderLost(currentLeader);
+      if (this.#lastHeartbeatAt < now) {
+        if (hasNoResponders)
+          this.#onLeaderLost(currentLeader, "the broker knows of nobody who receives for it");
+        else if (this.#hadDirectConnection && !peers.hasDirectConnection(currentLeader.leader))
+          this.#onLeaderLost(currentLeader, "its direct connection has closed, and it sends no heartbeats");
+      }
       // Keep checking the leader. If the leader comes back before an election, no leadership change would
       // restart the checks.
       this.#scheduleCheck(this.#heartbeatLateAfterMs);
     });
   }
 
-  #onLeaderLost({ leader, term }: CurrentLeader): void {
+  #onLeaderLost({ leader, term }: CurrentLeader, evidence: string): void {
     const { raft, logger, voters } = this.dependencies;
-    logger.info("the leader is gone: the broker knows of nobody who receives for it", {
-      leader: hexId(leader),
-      term,
-    });
+    logger.info(`the leader is gone: ${evidence}`, { leader: hexId(leader), term });
     raft.tell({ kind: "leader-lost", leader, term });
     const { rank, count: voterCount } = this.#rankAmong(voters().filter((id) => id !== leader));
     if (rank < 0) return;

@@ -108,9 +108,11 @@ export class PeerLink {
 
   /** The members that this member currently reaches over a direct connection, bypassing the broker. */
   get directPeers(): readonly MemberId[] {
-    const { transport, subjects } = this.dependencies;
-    const isDirect = (to: MemberId): boolean => transport.isDirect(subjects.raft(this.options.memberId, to));
-    return [...this.traffic.peers.keys()].filter(isDirect);
+    return [...this.traffic.peers.keys()].filter((peer) => this.hasDirectConnection(peer));
+  }
+
+  hasDirectConnection(to: MemberId): boolean {
+    return this.dependencies.transport.isDirect(this.#subjectTo(to));
   }
 
   start(): void {
