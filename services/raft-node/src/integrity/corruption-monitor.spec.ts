@@ -153,15 +153,17 @@ describe("CorruptionMonitor", () => {
     expect(bench.corrupt).toEqual([B]);
   });
 
-  it("does not raise the alarm again after an operator has disarmed it", () => {
+  it("raises a disarmed alarm again if the member that differs still runs, and only then", () => {
     const bench = new Bench().apply();
     bench.hear(B, 1, 99);
     bench.tick(4000);
     expect(bench.corrupt).toEqual([0n]);
     bench.alarms = [];
-    bench.hear(B, 1, 99);
     bench.tick(4000);
     expect(bench.corrupt).toEqual([]);
+    bench.hear(B, 1, 99);
+    bench.tick(4000);
+    expect(bench.corrupt).toEqual([0n]);
   });
 
   it("raises the alarm for a member that has reported its own corruption, also under a later leader", () => {

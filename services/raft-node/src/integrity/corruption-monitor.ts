@@ -64,7 +64,8 @@ export class CorruptionMonitor {
    * The state of a hash mismatch between members:
    *
    * - "stopped": no majority agrees, so writes must stop.
-   * - "raised": the alarm that stops writes was proposed. It isn't raised again if an operator disarms it.
+   * - "raised": the alarm that stops writes was proposed. If an operator disarms it, the next mismatch raises
+   *   it again.
    * - "settled": a majority agrees.
    */
   #mismatchState: "none" | "stopped" | "raised" | "settled" = "none";
@@ -263,7 +264,8 @@ export class CorruptionMonitor {
   }
 
   #stopWrites(why: string): void {
-    if (this.#mismatchState === "stopped" || this.#mismatchState === "raised") return;
+    const hasAlarm = this.#isProposing || this.#corruptAlarmMemberIds().includes(HASH_DISPUTE_MEMBER_ID);
+    if (this.#mismatchState === "stopped" || (this.#mismatchState === "raised" && hasAlarm)) return;
     this.#mismatchState = "stopped";
     this.dependencies.logger.error("members differ, and no majority agrees: writes are stopped", { why });
   }
@@ -292,9 +294,8 @@ export class CorruptionMonitor {
         .filter((id) => this.#isAlarmObsolete(id, raft))
         .map((id) => alarmRequest("deactivate", id)),
     ];
-    if (requests.length === 0) return;
     if (this.#mismatchState === "stopped") this.#mismatchState = "raised";
-    this.#propose(raft.term, requests);
+    if (requests.length > 0) this.#propose(raft.term, requests);
   }
 
   /**
