@@ -59,9 +59,10 @@ export class WitnessStores implements Disposable {
   useObject<T>(
     objectAddress: string,
     work: (store: WitnessStore, name: string, signal: AbortSignal) => Promise<T>,
+    timeoutMs?: number,
   ): Promise<T> {
     const { store: address, name } = splitObjectAddress(objectAddress);
-    return this.use(address, (store, signal) => work(store, name, signal));
+    return this.use(address, (store, signal) => work(store, name, signal), timeoutMs);
   }
 
   delete(objectAddress: string): Promise<void> {

@@ -4,7 +4,7 @@
  *
  * A failover bypasses Raft, because no majority agrees to it. No member can distinguish a lost site from a
  * broken link, so the operator must make that judgement. A failover is refused only if the responding members
- * show that the cluster is still alive.
+ * or the witness show that the cluster is still alive.
  */
 import { RECOVERY_EFFECTS_TEXT, ageText, mostUpToDateFirst, revisionRangeText } from "@quorate/lifecycle";
 import { compareLogEnds } from "@quorate/lineage";
@@ -158,10 +158,10 @@ function inferSite({ membership, reports }: SiteSurvey): string[] | SiteRefusal 
 }
 
 /**
- * Describes the evidence that the cluster is alive: a leader, or a running majority. `undefined` if there is
- * none.
+ * Describes the evidence that the cluster is alive: a leader, a running majority, or a voter that writes to
+ * the witness. `undefined` if there is none.
  */
-function describeLiveness({ membership, reports }: SiteSurvey): string | undefined {
+function describeLiveness({ membership, reports, liveVoter }: SiteSurvey): string | undefined {
   const reportWithLeader = reports.find(({ hasLeader }) => hasLeader);
   if (reportWithLeader !== undefined) {
     const sites = listSites(
@@ -169,6 +169,8 @@ function describeLiveness({ membership, reports }: SiteSurvey): string | undefin
     );
     return `${memberNameById(membership, reportWithLeader.id)} has a leader${sites.length === 1 ? `, and site ${sites[0]} has the votes` : ""}`;
   }
+  if (liveVoter !== undefined && !reports.some(({ id }) => id === liveVoter))
+    return `${memberNameById(membership, liveVoter)} has written to the witness within the last 15 s`;
   const canVote = (member: MemberId): boolean =>
     reports.some(({ id, isSound, isAwaiting }) => id === member && isSound && isAwaiting !== true);
   return isQuorum(membership.configuration, canVote) ? "a majority of the voters runs" : undefined;

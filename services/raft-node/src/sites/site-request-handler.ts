@@ -41,6 +41,8 @@ export interface SiteRequestHandlerDependencies {
   readonly wallClock: () => number;
   /** Returns when the leader wrote the newest revision that this member has, in milliseconds since 1970. */
   readonly writtenAt: () => number | undefined;
+  /** Returns a voter that the witness shows to be running. Never rejects. */
+  readonly findLiveVoter: (withinMs: number) => Promise<MemberId | undefined>;
   /**
    * The hooks that this member needs to take part in a site failover. Without them, the cluster can't
    * continue from this member's data.
@@ -238,14 +240,17 @@ export class SiteRequestHandler {
   }
 
   async #failOver(request: SiteChangeRequest): Promise<SitePlan | SiteRefusal> {
-    const { failover, wallClock } = this.dependencies;
+    const { failover, wallClock, findLiveVoter } = this.dependencies;
     if (failover?.record().splitBrain.state === "fenced")
       return {
         refusal:
           "this side of a split brain has stopped serving. `quorate doctor` gives the command that keeps a side",
       };
-    const survey = await this.#surveyMembers();
-    const plan = planFailover(request, survey, wallClock());
+    const [survey, liveVoter] = await Promise.all([
+      this.#surveyMembers(),
+      findLiveVoter(RESPONSE_TIMEOUT_MS),
+    ]);
+    const plan = planFailover(request, { ...survey, liveVoter }, wallClock());
     if ("refusal" in plan || request.dryRun) return plan;
     const { id: sourceMemberId, offer: clusterId = 0n } = survey.reports.find(
       ({ id }) => id === plan.sourceId,

@@ -1,13 +1,13 @@
 import { hexId, messageOf, pause, type ActorRef, type Clock } from "@quorate/base";
 import type { WitnessFacts } from "@quorate/inspection";
-import type { ClusterIdentity } from "@quorate/lineage";
-import { isVoter, pickWitnessKeys } from "@quorate/quorum";
+import { isSameCluster, type ClusterIdentity } from "@quorate/lineage";
+import { isVoter, pickWitnessKeys, votersOf } from "@quorate/quorum";
 import type { EntryId, MemberId, RaftStatus } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import { leaderLostAfterMs, type Subjects } from "@quorate/wire";
-import { contend, WitnessStores, type WitnessStore } from "@quorate/witness";
+import { contend, readNotes, WitnessStores, type WitnessStore } from "@quorate/witness";
 import type { RaftMessage } from "../messages/raft-messages";
 import { memberNameOrId } from "../timeline/membership-events";
 import { FormerObjectCleaner } from "./former-object-cleaner";
@@ -16,7 +16,7 @@ import { WitnessClient } from "./witness-client";
 import { WitnessChanges } from "./witness-changes";
 import { computeWitnessStatus } from "./witness-status";
 import { WitnessMessages, type WitnessResponse, type WitnessQuery } from "./witness-messages";
-import { decideStop, mayDeleteFormerObjects } from "./witness-rules";
+import { decideStop, mayDeleteFormerObjects, showsLiveVoter } from "./witness-rules";
 
 export interface NodeWitnessOptions {
   readonly memberId: MemberId;
@@ -94,6 +94,8 @@ export class NodeWitness {
   #membership: Membership;
   #stopAnnouncedAt: number | undefined;
   #faultReportedAt = -Infinity;
+  /** When this member last had a leader, or else when it started, in milliseconds since 1970. */
+  #leaderSeenAt: number;
   /**
    * The latest report from another voter that can't use the witness object. The report is valid until the
    * time `until`.
@@ -111,6 +113,7 @@ export class NodeWitness {
     const { clock, witness } = dependencies;
     const stores = new WitnessStores({ clock, open: witness.open });
     this.#stores = stores;
+    this.#leaderSeenAt = dependencies.wallClock();
     this.#membership = dependencies.membership;
     this.#messages = new WitnessMessages(options, {
       ...dependencies,
@@ -235,10 +238,31 @@ export class NodeWitness {
     this.changes.tick();
     const { witness } = this.#membership;
     if (witness === undefined) return;
+    if (this.dependencies.status().leader !== undefined) this.#leaderSeenAt = this.dependencies.wallClock();
     this.#progressNotes.tick(witness.formerObjects.at(-1));
     this.#reportFault();
     if (mayDeleteFormerObjects(witness, this.dependencies.status()))
       this.#formerObjectCleaner.delete(witness.formerObjects);
+  }
+
+  /**
+   * Returns a voter that writes to the witness although this member has lost its leader. A store that fails
+   * or is slow shows none.
+   */
+  async findLiveVoter(withinMs: number): Promise<MemberId | undefined> {
+    const voters = votersOf(this.#membership.configuration);
+    const readings = this.witnessKeys.map((witnessKey) =>
+      this.#stores
+        .useObject(witnessKey, (store, name, signal) => readNotes(store, name, voters, signal), withinMs)
+        .catch(() => []),
+    );
+    const notes = (await Promise.all(readings)).flat();
+    const now = this.dependencies.wallClock();
+    const note = notes.find(
+      (candidate) =>
+        isSameCluster(candidate, this.options.cluster) && showsLiveVoter(candidate, this.#leaderSeenAt, now),
+    );
+    return note?.member as MemberId | undefined;
   }
 
   /**

@@ -8,7 +8,7 @@
 import { couldBeQuorum, includesMajority, isQuorum, isVoter } from "@quorate/quorum";
 import { isJoint, type EntryId, type MemberId, type RaftStatus } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
-import { NOTE_INTERVAL_MS, splitObjectAddress } from "@quorate/witness";
+import { NOTE_INTERVAL_MS, splitObjectAddress, type ProgressNote } from "@quorate/witness";
 
 export type LeaderStatus = Pick<RaftStatus, "memberId" | "configuration" | "peers" | "witness">;
 
@@ -159,4 +159,27 @@ export function noteIntervalMs(status: LeaderStatus, isNoteUnchanged: boolean): 
   const isAnyVoterDown =
     status.witness !== undefined && votersThatAreUp(status).length < status.configuration.incoming.length;
   return isNoteUnchanged && !isAnyVoterDown ? IDLE_PROGRESS_NOTE_INTERVAL_MS : NOTE_INTERVAL_MS;
+}
+
+/**
+ * A progress note proves that its voter runs if it is younger than this. A voter that takes writes renews its
+ * note sooner.
+ */
+const FRESH_NOTE_MS = 1.5 * NOTE_INTERVAL_MS;
+/**
+ * How far a voter's clock may be ahead, so that its last note before a crash is not taken for a later one.
+ */
+const CLOCK_SKEW_MS = 2000;
+
+/**
+ * Whether a progress note shows that its voter runs behind a network partition: the note is fresh, and was
+ * written after this member had lost its leader. The times are in milliseconds since 1970.
+ */
+export function showsLiveVoter(
+  { isStopped, writtenAt }: Pick<ProgressNote, "isStopped" | "writtenAt">,
+  leaderSeenAt: number,
+  now: number,
+): boolean {
+  // A note that is dated far in the future comes from a wrong clock, and must not block a failover for long.
+  return !isStopped && writtenAt > leaderSeenAt + CLOCK_SKEW_MS && Math.abs(now - writtenAt) < FRESH_NOTE_MS;
 }
