@@ -91,7 +91,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
     name: "recover-ignores-new-note",
     breaks: "a voter that writes to the witness stops the recovery",
     file: `${DIRECTORY}/plan-recovery.ts`,
-    find: "refusalForLiveVoter !== undefined && !isClone",
+    find: "refusalForLiveVoter !== undefined",
     replace: "false",
     ...PLANNER,
   },

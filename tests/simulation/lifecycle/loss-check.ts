@@ -147,7 +147,7 @@ export function checkRecoveryIntent(
   const isSeen = (note: (typeof notes)[number]): boolean => note.writtenAt > startedAt && !isExplained(note);
   const mayRead = world.witnessStore.faults.get(machine) !== "down";
   check(
-    plan.clone !== undefined || !mayRead || !notes.some(isSeen),
+    !mayRead || !notes.some(isSeen),
     () => `${describeRecovery()}, although a voter has written to the witness meanwhile`,
   );
 }

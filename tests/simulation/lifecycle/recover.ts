@@ -145,7 +145,7 @@ export class RecoverCommand {
     if (this.#isDefault) checkRecoveryIntent(machine, plan, holders.get(plan.chosen)!, this.#startedAt);
     if (plan.isInPlace) storeInPlaceIntent(machine, plan, holders);
     else stageRestore(machine, plan, holders);
-    if (plan.clone === undefined) world.witnessStore.delete(machine, plan.survey.witnessObjects ?? []);
+    if (!plan.mayBeClone) world.witnessStore.delete(machine, plan.survey.witnessObjects ?? []);
   }
 }
 

@@ -234,14 +234,18 @@ describe("planRecovery", () => {
     expect([end, plan.finding?.kind]).toEqual(["order", "claimed-by-other-half"]);
   });
 
-  it("leaves the witness to the original if the data may be a clone", () => {
+  describe("with data that may be a clone", () => {
     const record = { ...ACTIVE_RECORD, addresses: { vacated: [{ memberId: 1n, url: "http://old" }] } };
-    const { end, plan } = run({
-      directory: { record },
-      witness: witness(OPEN, 1),
-      laterWitness: witness(OPEN, 2),
+
+    it("leaves the witness to the original", () => {
+      const { end, plan } = run({ directory: { record }, witness: witness(OPEN) });
+      expect([end, plan.mayBeClone]).toEqual(["order", true]);
     });
-    expect([end, plan.clone]).toEqual(["order", { isOriginalAlive: true }]);
+
+    it("refuses too if a voter writes to the witness", () => {
+      const scene = { directory: { record }, witness: witness(OPEN, 1), laterWitness: witness(OPEN, 2) };
+      expect(run(scene).end).toBe("witness-note");
+    });
   });
 
   describe("--keep", () => {

@@ -76,8 +76,7 @@ function planNewCluster(recoveryInput: RecoveryInput, choice: CopyChoice): Recov
     return ask({ about: "laterWitness", survey, directory, before: firstWitnessReading });
   const witnessReading = responses.laterWitness ?? firstWitnessReading;
   const refusalForLiveVoter = refuseAfterNewNote(firstWitnessReading, witnessReading, survey);
-  const isClone = mayBeClone(directory.record.addresses);
-  if (refusalForLiveVoter !== undefined && !isClone) return refusalForLiveVoter;
+  if (refusalForLiveVoter !== undefined) return refusalForLiveVoter;
 
   const cleanStopNotes = findCleanStopNotes(witnessReading, chosen, survey.members);
   const unreadableSources = survey.gaps.filter(
@@ -90,10 +89,10 @@ function planNewCluster(recoveryInput: RecoveryInput, choice: CopyChoice): Recov
     losses: reportLosses(chosen, { ...survey, gaps: unreadableSources }, otherSide !== undefined),
     witness: witnessReading,
     finding: evaluateWitness(witnessReading, chosen, survey.members),
-    clone: isClone ? { isOriginalAlive: refusalForLiveVoter !== undefined } : undefined,
+    mayBeClone: mayBeClone(directory.record.addresses),
   };
   const isCopyExplicit = options.use !== undefined || options.keep === true;
-  if (!isFullyRead(witnessReading) && !isCopyExplicit && !isClone)
+  if (!isFullyRead(witnessReading) && !isCopyExplicit)
     return { ...refuse({ kind: "unreadable-witness", chosen: chosen.name }), plan };
   return propose(recoveryInput, plan);
 }
@@ -153,7 +152,6 @@ function revalidatePlan(
   const { survey, chosen, directory } = plan;
   if (choice.chosen.name !== chosen.name || compareLogEnds(choice.chosen.last, chosen.last) !== 0)
     return refuse({ kind: "fuller-copy" });
-  if (plan.clone !== undefined) return undefined;
 
   const { witness: witnessReading } = recoveryInput.responses;
   if (witnessReading === undefined) return ask({ about: "witness", survey, directory });

@@ -71,8 +71,8 @@ export interface NewClusterPlan extends CopyChoice {
   /** What the witness store shows about possible losses. `undefined` if the cluster has no witness. */
   readonly finding: WitnessFinding | undefined;
   /**
-   * Set if the data have run at other addresses before, so that they may be a clone of a live cluster. The
-   * witness store then belongs to the original cluster, and the recovery doesn't touch it.
+   * True if the data have run at other addresses before, so that they may be a clone of a live cluster. The
+   * witness store may then belong to the original cluster, so the recovery deletes nothing there.
    */
-  readonly clone: { readonly isOriginalAlive: boolean } | undefined;
+  readonly mayBeClone: boolean;
 }

@@ -71,7 +71,7 @@ export async function makeNewCluster(
   // Delete the old cluster's objects in the witness store before waiting for the recovery to finish. The
   // operator may interrupt the wait, and a second run of the command only resumes the recovery, without
   // deleting them.
-  printLines(...(await deleteWitnessObjects(plan.survey, plan.clone !== undefined)));
+  printLines(...(await deleteWitnessObjects(plan.survey, plan.mayBeClone)));
   await finishRecovery(dataDir, expectedOutcome, wasMemberRunning);
   const quarantinePath = restoreIntent && join(dataDir.directory, restoreIntent.aside);
   const formerDataHint =

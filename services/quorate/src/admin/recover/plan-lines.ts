@@ -31,13 +31,11 @@ function newClusterLines(plan: NewClusterPlan): string[] {
     otherSide,
     isInPlace,
     finding: witnessFinding,
-    clone,
+    mayBeClone,
   } = plan;
   const hasStandbys = survey.members.some(isStandby);
-  const deletesWitnessObject = witnessFinding !== undefined && clone === undefined;
+  const deletesWitnessObject = witnessFinding !== undefined && !mayBeClone;
   return [
-    clone?.isOriginalAlive === true &&
-      "Warning: a voter has just written to the witness. So the cluster of these data lives.",
     `The ${chosenCopy.backupCreatedAt === undefined ? "copy of " : ""}${chosenCopy.name} becomes the cluster, with ${member.name} in ${directory.path} as its only ${isInPlace && hasStandbys ? "voter" : "member"}.`,
     `It goes on at revision ${plan.revision}. ${RECOVERY_EFFECTS_TEXT}`,
     `The other members ${isInPlace ? "join it, and quarantine their data if it lacks any of their writes" : "quarantine their data and join it"}. ` +
@@ -49,7 +47,7 @@ function newClusterLines(plan: NewClusterPlan): string[] {
       !isInPlace &&
       "Warning: all members without --standby become voters, at whatever site. `quorate site switch` corrects that.",
     ...witnessLines(witnessFinding, chosenCopy),
-    clone !== undefined &&
+    mayBeClone &&
       "Warning: these data have run at other addresses. If they are a copy of a cluster that lives, don't recover them. " +
         remedyText({ kind: "separate-copy" }),
   ].filter((line) => line !== false);
