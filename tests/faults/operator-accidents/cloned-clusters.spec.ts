@@ -145,6 +145,19 @@ describe("a member that has only moved", () => {
       );
     },
   );
+
+  walk("is found by its former members after a recovery", { spare: 1 }, async (cluster) => {
+    const { members, operator } = cluster;
+    await cluster.kill(...THREE);
+    renameSync(cluster.pathOf("m3"), cluster.pathOf("m4"));
+    replan(cluster, "m4", ["--name", "m3"]);
+    expect(await cluster.recover("m4", undefined, "--use=m3")).toMatchObject({ exitCode: 0 });
+    members.start("m4", "--moved-from", members.planOf("m3").peerUrl);
+    const write = await operator.write("m4");
+    start(cluster, "m1", "m2");
+    await operator.untilConverged(["m4", "m1", "m2"]);
+    expect((await operator.untilListed("m1")).keys).toContain(write.key);
+  });
 });
 
 describe("machines that go back to images of different moments", () => {

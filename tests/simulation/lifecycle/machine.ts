@@ -201,6 +201,7 @@ export class Machine {
           serverInfos: this.serverInfos([
             ...urlsToProbeForOtherClusters({ record: disk.record, members }),
             ...this.flags.seedPeerUrls,
+            ...this.#announcedUrls(),
           ]),
           callers: this.callers(),
           sideReports: this.sideReports(),
@@ -250,6 +251,16 @@ export class Machine {
       .callersOf(this)
       .map(({ host }) => ({ cluster: host!.network!.cluster, brokerCluster: host!.network!.brokerCluster }))
       .filter(({ brokerCluster }) => brokerCluster !== network?.brokerCluster);
+  }
+
+  #announcedUrls(): string[] {
+    const { machines, network } = this.world;
+    return machines.flatMap((other) =>
+      other.lastReview.urlsToTellOfMove?.includes(this.url) === true &&
+      network.reach(other, this.url) === this
+        ? other.url
+        : [],
+    );
   }
 
   sideReports(): SideReport[] {

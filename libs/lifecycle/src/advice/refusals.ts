@@ -134,8 +134,8 @@ function refusalText(reason: RefusalReason, flags: Flags, raftNodeDir: string): 
       return (
         `Cannot start ${name} at ${peerUrls.join()}: its data last ran at ${reason.from.join()}, and ${reasonText}.${wrongFlagText} If the member has moved, run ` +
         `\`etcdctl member update ${hexId(reason.movedId)} --peer-urls=${peerUrls.join()}\` and start it again. If the cluster has no quorum, ` +
-        `or no longer lists this member, or after \`quorate recover\`, start it with \`--moved-from ${reason.from[0]}\`. Then put the new address into ` +
-        "the --initial-cluster of the other members before you start them, or they won't find it. Never use that flag for a copy of a member. " +
+        `or no longer lists this member, or after \`quorate recover\`, start it with \`--moved-from ${reason.from[0]}\`. ` +
+        "Never use that flag for a copy of a member. " +
         remedyText({ kind: "separate-copy" })
       );
     }

@@ -1,6 +1,6 @@
 import type { OtherCluster, ReviewInput, SideReport } from "../inputs";
 import { mayBeClone } from "../record";
-import { successfulProbes, safeUrlsToDial, withoutOriginals } from "./server-infos";
+import { findOriginal, successfulProbes, safeUrlsToDial, withoutOriginals } from "./server-infos";
 import { listedUrls, observePeers, type PeerObservations } from "./peers";
 import {
   foreignClusterOnOtherBrokers,
@@ -50,6 +50,8 @@ export interface Observations {
    * copied disk).
    */
   readonly safeUrls: readonly string[] | undefined;
+  /** The members of the replaced cluster that may not know this member's address, because it has moved. */
+  readonly predecessorUrlsAfterMove: readonly string[] | undefined;
 }
 
 /**
@@ -97,7 +99,24 @@ export function observe(reviewInput: ReviewInput): Observations {
           flags.brokerClusterName(cluster, lineage.clusterId),
         )
       : undefined,
+    predecessorUrlsAfterMove: predecessorUrlsAfterMove(reviewInput),
   };
+}
+
+function predecessorUrlsAfterMove({
+  flags,
+  cluster,
+  lineage,
+  record,
+  responses,
+}: ReviewInput): string[] | undefined {
+  const [replacedCluster] = lineage.ancestors;
+  if (replacedCluster === undefined || !mayBeClone(record.addresses)) return undefined;
+  const serverInfos = successfulProbes(responses.serverInfos);
+  const predecessorBrokers = flags.brokerClusterName(cluster, replacedCluster.clusterId);
+  // If that cluster still runs at a former address, these data are a clone, and must not displace it.
+  if (findOriginal(serverInfos, record.addresses, predecessorBrokers) !== undefined) return undefined;
+  return serverInfos.flatMap(({ url, brokerCluster }) => (brokerCluster === predecessorBrokers ? url : []));
 }
 
 /** Whether a member of the cluster that this one has replaced is running, and may have kept serving. */

@@ -49,6 +49,11 @@ export interface Review extends Omit<Reaction, "conflict"> {
    * copied disk).
    */
   readonly urlsToDial?: readonly string[] | undefined;
+  /**
+   * The peer URLs to which this member must announce its own. Members of the cluster that a recovery has
+   * replaced run there, and would otherwise look for their successor only at its former address.
+   */
+  readonly urlsToTellOfMove?: readonly string[] | undefined;
 }
 
 /**
@@ -58,7 +63,10 @@ export interface Review extends Omit<Reaction, "conflict"> {
 export function review(reviewInput: ReviewInput): Review {
   if (reviewInput.hasRecoveryIntent === true) return { restarts: true };
   const observations = observe(reviewInput);
-  const urlsToDial = observations.safeUrls;
+  const contacts = {
+    urlsToDial: observations.safeUrls,
+    urlsToTellOfMove: observations.predecessorUrlsAfterMove,
+  };
   const reaction =
     reactAsPredecessor(reviewInput, observations) ?? reactAsSuccessor(reviewInput, observations);
   if (reaction !== undefined) {
@@ -67,7 +75,7 @@ export function review(reviewInput: ReviewInput): Review {
     // must become unready. So the third cluster is reported instead of the split brain. The side that has
     // stopped serving still reports the split brain.
     const thirdCluster = conflict?.kind === "serving" ? observations.thirdCluster : undefined;
-    return { ...effects, otherCluster: thirdCluster ?? (conflict && toOtherCluster(conflict)), urlsToDial };
+    return { ...effects, otherCluster: thirdCluster ?? (conflict && toOtherCluster(conflict)), ...contacts };
   }
   // This member has switched to a recovered cluster. Its peers have a leader but it has none, so the leader
   // probably doesn't list it and will never contact it. The member restarts, because only a starting member
@@ -80,7 +88,7 @@ export function review(reviewInput: ReviewInput): Review {
     return { restarts: true };
   if (observations.ignoredSuccessor !== undefined) {
     const rival = toOtherCluster({ kind: "ignored-successor", where: observations.ignoredSuccessor.where });
-    return { otherCluster: rival, rival, urlsToDial };
+    return { otherCluster: rival, rival, ...contacts };
   }
   // A freshly restored member keeps running even if it can never have a majority. Otherwise the other members
   // would never learn which restore point it has.
@@ -90,7 +98,7 @@ export function review(reviewInput: ReviewInput): Review {
     ...foreignReport,
     ...reportRestores(reviewInput, foreignReport),
     ...(refusal ? { refusal } : { changes: pruneRecord(reviewInput, observations) }),
-    urlsToDial,
+    ...contacts,
   };
 }
 

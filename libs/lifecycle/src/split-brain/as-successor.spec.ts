@@ -17,6 +17,19 @@ describe("a running member of a successor", () => {
     sideReports: [sideReport(state)],
   });
 
+  it.each([
+    ["it has moved", true, ["m3"], ["http://m3"]],
+    ["it has not moved", false, ["m3"], undefined],
+    ["the original still runs at its former address", true, ["m3", "old"], undefined],
+  ])("tells former members of its address only after a move: %s", (_, hasMoved, running, told) => {
+    const vacated = hasMoved ? [{ memberId: 1n, url: "http://old" }] : [];
+    const review = reviewInCluster(NEW_LINEAGE, {
+      record: { ...USED_RECORD, addresses: { vacated } },
+      responses: { serverInfos: running.map((name) => serverInfo(name)) },
+    });
+    expect(review.urlsToTellOfMove).toEqual(told);
+  });
+
   it("stops to go back if it is unused", () => {
     const review = reviewInCluster(NEW_LINEAGE, { ...unused, responses: hearing("outlived") });
     const predecessorUrls = ["http://m3"];

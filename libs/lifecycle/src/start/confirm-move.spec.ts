@@ -67,7 +67,7 @@ describe("data at a new peer URL", () => {
     });
     expect(nextStepWithAdvice({}, { record })).toMatchObject({
       kind: "refuse",
-      text: expect.stringMatching(/quorate recover.*--moved-from.*--initial-cluster of the other members/),
+      text: expect.stringMatching(/quorate recover.*--moved-from/),
     });
   });
 

@@ -59,7 +59,14 @@ import { isUsableUrl } from "../broker/peer-tracker";
 import { checkOwnAddresses } from "../check/addresses";
 import { brokerCredentialsPath } from "../data-directory/broker-files";
 import { replaceNodeDirectory } from "../data-directory/replace-node-directory";
-import { parseBrokerName, parseSideReport, encodeSideReport, cloneNameOf } from "../joining/broker-names";
+import {
+  parseBrokerName,
+  parseSideReport,
+  encodeMove,
+  encodeSideReport,
+  parseMove,
+  cloneNameOf,
+} from "../joining/broker-names";
 import { MemberListClient } from "../joining/member-list-client";
 import { OtherClusterNameError, ClusterNameNegotiation } from "../joining/cluster-name-negotiation";
 import type { MemberOptions, ParsedMemberOptions } from "../options/member-options";
@@ -222,7 +229,9 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     peerUrls: readonly string[],
     connectedUrls: readonly string[] = [],
   ): Promise<Pick<QueryResponses, "serverInfos" | "callers" | "sideReports">> {
-    const urls = this.broker === undefined ? [] : [...peerUrls, ...this.#flags.seedPeerUrls];
+    const announcedUrls = (this.broker?.refusedClusters() ?? []).flatMap((name) => parseMove(name) ?? []);
+    const urls =
+      this.broker === undefined ? [] : [...peerUrls, ...this.#flags.seedPeerUrls, ...announcedUrls];
     return {
       serverInfos: await this.#serverInfoProber.probeUnlessConnected(
         urls,
@@ -240,6 +249,11 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
 
   announceClone(peerUrl: string): void {
     this.#serverInfoProber.announceClusterName(peerUrl, cloneNameOf(this.network!.brokerCluster));
+  }
+
+  announceMove(peerUrl: string): void {
+    for (const ownUrl of this.#flags.peerUrls)
+      this.#serverInfoProber.announceClusterName(peerUrl, encodeMove(ownUrl));
   }
 
   sendSideReport(peerUrl: string, report: SideReport): void {

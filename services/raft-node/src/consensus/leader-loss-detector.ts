@@ -44,8 +44,8 @@ const STARTUP_CAMPAIGN_TIMING = { firstMs: 200, nextMs: 100, campaignsMax: 8 };
 /**
  * Detects the loss of a leader long before the election timeout. When a heartbeat is late, it asks the broker
  * whether the leader still has a subscription. A broker knows at once when a process has ended, because the
- * connection ends. If the leader's own broker hangs, no broker can tell. But the leader then closes its direct
- * connections, which counts the same.
+ * connection ends. If the leader's own broker hangs, no broker can tell. But the leader then closes its
+ * direct connections, which counts the same.
  *
  * Invariants:
  * - A timeout, a response, or the loss of this member's own broker proves nothing. A paused or slow process

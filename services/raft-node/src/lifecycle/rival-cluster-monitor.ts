@@ -69,6 +69,8 @@ export interface RunningMemberHost extends Pick<LifecycleHost, "flags" | "write"
    * running.
    */
   announceClone?(peerUrl: string): void;
+  /** Tells the member at this peer URL where this member runs now, so that it probes that address too. */
+  announceMove?(peerUrl: string): void;
   /** Whether a clone (a cluster started from a copy of the same data) has announced itself recently. */
   hasCloneAnnouncedItself?(): boolean;
   /**
@@ -348,6 +350,7 @@ export class RivalClusterMonitor implements Disposable {
       otherCluster,
       seesOtherBrokers,
       urlsToDial = [],
+      urlsToTellOfMove = [],
       outgoingReport,
     } = reviewResult;
     const now = clock.now();
@@ -363,6 +366,7 @@ export class RivalClusterMonitor implements Disposable {
     const previousOtherCluster = this.otherCluster;
     this.#lastReview = reviewResult;
     for (const url of outgoingReport?.urls ?? []) host.sendSideReport?.(url, outgoingReport!.report);
+    for (const url of urlsToTellOfMove) host.announceMove?.(url);
     const awaitsOldClusterReport =
       now < (this.#oldClusterReportDeadline ?? 0) &&
       otherCluster?.split === undefined &&
