@@ -1,5 +1,5 @@
 import { isIP, isIPv6 } from "node:net";
-import { isAbsolute } from "node:path";
+import { isAbsolute, normalize } from "node:path";
 import { fileURLToPath } from "node:url";
 import { s3AddressProblem } from "@quorate/backup";
 import { messageOf } from "@quorate/base";
@@ -69,6 +69,21 @@ export function extendPlan(earlierPlan: ClusterPlan | undefined, request: PlanRe
   return { cluster, members, forgotten: forgottenInitialMembers, witness, formerWitnesses, backupTarget };
 }
 
+/** Returns the members that the first run has named, including the forgotten ones. */
+export function initialMembersOf({ members, forgotten }: ClusterPlan): PlannedMember[] {
+  return [...members, ...forgotten].filter(({ isInitial }) => isInitial);
+}
+
+/**
+ * Returns true if the member may bootstrap a cluster when its disk is empty. Otherwise it joins the others.
+ *
+ * Initial members bootstrap only if all of them are empty. The only initial member has nobody to ask, so once
+ * the cluster has grown, the loss of its disk would begin a second, empty cluster.
+ */
+export function mayBootstrap(plan: ClusterPlan, { isInitial }: PlannedMember): boolean {
+  return isInitial && (initialMembersOf(plan).length > 1 || plan.members.length === 1);
+}
+
 function chooseBackupTarget(
   { backupTarget, localBackups }: PlanRequest,
   earlierPlan: ClusterPlan | undefined,
@@ -136,14 +151,11 @@ function canonicalHost(host: string): string {
 
 function checkWitnessAndBackupAddresses(witness: string | undefined, backupTarget: string | undefined): void {
   const witnessProblem =
-    witness === undefined ? undefined : (whyAddressIsInvalid(witness) ?? bucketProblem(witness));
+    witness === undefined ? undefined : (whyAddressIsInvalid(witness) ?? storeProblem(witness));
   if (witnessProblem !== undefined) throw usageError(`--witness is invalid: ${witnessProblem}.`);
   const backupTargetProblem = backupTarget === undefined ? undefined : findBackupTargetProblem(backupTarget);
   if (backupTargetProblem !== undefined)
     throw usageError(`--backup-target is invalid: ${backupTargetProblem}.`);
-  // Called only for its check: it throws for an invalid file URL, which must be refused before any file is
-  // written.
-  for (const address of [witness, backupTarget]) localDirectoryOf(address);
 }
 
 function findBackupTargetProblem(target: string): string | undefined {
@@ -151,17 +163,33 @@ function findBackupTargetProblem(target: string): string | undefined {
     ? URL.canParse(target)
     : isAbsolute(target);
   return isSupportedAddress && !/\p{Cc}/u.test(target)
-    ? bucketProblem(target)
+    ? storeProblem(target)
     : "give s3://BUCKET/PREFIX, or the absolute path of a directory on the machines";
 }
 
 /**
- * Returns what is wrong with an S3 address, if anything.
+ * Returns what is wrong with the bucket or directory of a witness or a backup target, if anything.
  *
  * @param address A valid URL, or a path.
  */
+function storeProblem(address: string): string | undefined {
+  const directory = localDirectoryOf(address);
+  return directory === undefined ? bucketProblem(address) : sandboxProblem(directory);
+}
+
+/** The systemd units run with `ProtectHome` and `PrivateTmp`, so they can't keep data in some directories. */
+function sandboxProblem(directory: string): string | undefined {
+  const [, homeDirectory, tempDirectory] =
+    /^(?:(\/home|\/root|\/run\/user)|(\/tmp|\/var\/tmp))(?:\/|$)/.exec(normalize(directory)) ?? [];
+  const remedy = "Choose a directory elsewhere, such as below /mnt or /srv";
+  if (homeDirectory !== undefined)
+    return `the systemd units can't see ${directory}, because they hide ${homeDirectory}. ${remedy}`;
+  if (tempDirectory !== undefined)
+    return `each systemd unit has a ${tempDirectory} of its own, so all in ${directory} would be lost when it stops. ${remedy}`;
+  return undefined;
+}
+
 function bucketProblem(address: string): string | undefined {
-  if (!address.startsWith("s3://")) return undefined;
   const url = new URL(address);
   const endpoint = URL.parse(url.searchParams.get("endpoint") ?? "");
   return [url, endpoint].some((parsed) => parsed !== null && parsed.username + parsed.password !== "")

@@ -100,16 +100,9 @@ describe("quorate init", () => {
     expect(setting("m2/member.env", "ETCD_JOIN")).not.toContain("10.0.0.9");
   });
 
-  it.each([
-    [{ backupTarget: "/home/ann/backups" }, /hide \/home/],
-    [{ backupTarget: "file:///mnt/../var/tmp/b" }, /\/var\/tmp of its own/],
-    [{ witness: "file:///root/witness" }, /hide \/root/],
-    [{ backupTarget: "/homes/backups" }, undefined],
-  ])("warns if its units can't keep %j", (flags, line) => {
-    init({ member: THREE, ...flags });
-    expect(warnings.filter((text) => text.includes("Choose a directory"))).toEqual(
-      line ? [expect.stringMatching(line)] : [],
-    );
+  it("accepts a directory whose name only begins like one that the units hide", () => {
+    init({ member: THREE, backupTarget: "/homes/backups" });
+    expect(setting("m1/backup-agent.env", "QUORATE_TARGET")).toBe("/homes/backups");
   });
 
   it("names an application whose NATS secret it has made anew", () => {
@@ -129,10 +122,17 @@ describe("quorate init", () => {
     expect(files()["applications/app/nats.nkey"]).not.toBe(revoked);
   });
 
-  it("warns if the only initial member gets company", () => {
+  it("lets the only initial member begin a cluster only while it is alone", () => {
+    const startSettings = () =>
+      ["ETCD_INITIAL_CLUSTER", "ETCD_JOIN"].map((name) => setting("m1/member.env", name));
     init({ member: ["m1=10.0.0.1"] });
-    init({ member: ["m2=10.0.0.2"] });
-    expect(warnings[0]).toContain("ETCD_INITIAL_CLUSTER");
+    expect(startSettings()).toEqual(["m1=https://10.0.0.1:2380", ""]);
+    const output = init({ member: ["m2=10.0.0.2", "m3=10.0.0.3"] });
+    expect(startSettings()).toEqual(["", "https://10.0.0.2:2380,https://10.0.0.3:2380"]);
+    expect(output).toMatch(/m1 needs its new files too.*If the cluster has never run/);
+    expect(init()).not.toContain("never run");
+    init({ forget: "m2,m3" });
+    expect(startSettings()).toEqual(["m1=https://10.0.0.1:2380", ""]);
   });
 
   it.each(["admin/certs/authorities", "admin/backup.key", "admin/broker", "admin/cluster.json"])(
@@ -302,6 +302,10 @@ describe("quorate init", () => {
     [{ witness: "file:///mnt/100%" }, "names no directory"],
     [{ backupTarget: "file:///mnt/a%2Fb" }, "names no directory"],
     [{ backupTarget: "backups" }, "absolute path"],
+    [{ backupTarget: "/home/ann/backups" }, "hide /home"],
+    [{ backupTarget: "file:///mnt/../var/tmp/b" }, "/var/tmp of its own"],
+    [{ witness: "file:///root/witness" }, "hide /root"],
+    [{ witness: "file:///tmp" }, "/tmp of its own"],
     [{ backupTarget: "s3://id:secret@bucket" }, "--s3-credentials"],
     [{ backupTarget: "s3://bucket?endpoint=https://id:secret@host" }, "--s3-credentials"],
     [{ backupTarget: "s3://bucket?endpiont=https://host" }, 'no parameter "endpiont"'],

@@ -1,4 +1,4 @@
-import { join, normalize } from "node:path";
+import { join } from "node:path";
 import { Command } from "commander";
 import { AdminFiles, ADMINISTRATOR_NAME, type ClusterPlan } from "../../installation/admin-files";
 import { LOCAL_BACKUPS_DIRECTORY } from "../../installation/layout";
@@ -8,7 +8,7 @@ import { parseRepeatedListFlag } from "../../terminal/repeated-list";
 import { plannedLogins } from "../broker/broker-config-command";
 import { plannedOwners } from "../certs/certs-command";
 import { ClusterDirectory } from "./cluster-directory";
-import { CLUSTER_DEFAULT, localDirectoryOf, extendPlan } from "./cluster-plan";
+import { CLUSTER_DEFAULT, extendPlan, mayBootstrap } from "./cluster-plan";
 import { readS3Credentials } from "./s3-credentials";
 
 export interface InitFlags {
@@ -135,6 +135,7 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void, s3C
       ({ name, hosts, isInitial }) =>
         `${quotedOutputPath("machines", name)}: copy it to ${name} (${hosts.join(", ")}), and run its install.sh there as root${isInitial ? "" : `; ${name} joins the running cluster`}`,
     ),
+    ...formerLoneMemberAdvice(plan, earlierPlan),
     ...directory.applications.map(
       (name) => `${quotedOutputPath("applications", name)}: the certificate and NATS secret of ${name}`,
     ),
@@ -142,6 +143,17 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void, s3C
     `To use the cluster from here: . ${quotedOutputPath("admin", "env.sh")} && quorate doctor`,
     "",
   ].join("\n");
+}
+
+/** Returns a line if this run has taken the right to begin a cluster from the only initial member. */
+function formerLoneMemberAdvice(plan: ClusterPlan, earlierPlan: ClusterPlan | undefined): string[] {
+  const [firstMember] = plan.members;
+  if (earlierPlan?.members.length !== 1 || !firstMember?.isInitial || mayBootstrap(plan, firstMember))
+    return [];
+  return [
+    `${firstMember.name} needs its new files too: with them it joins the others after losing its disk. ` +
+      "If the cluster has never run, no machine would begin it. Then delete the directory, and name all machines in one run.",
+  ];
 }
 
 function planWarnings(
@@ -155,16 +167,11 @@ function planWarnings(
   return [
     memberCount === 1 &&
       "one member tolerates no failure. If you meant to add it to a cluster, delete these files, and give that cluster's --out.",
-    memberCount > 1 &&
-      plan.forgotten.length === 0 &&
-      members[1]?.isInitial === false &&
-      `once the others have joined, list all members in ETCD_INITIAL_CLUSTER in the own settings of ${members[0]?.name}. Otherwise it may begin an empty cluster after losing its disk.`,
     memberCount % 2 === 0 &&
       witness === undefined &&
       `${memberCount} members tolerate no more failures than ${memberCount - 1}. Add a --member, or give --witness.`,
     backupTarget === LOCAL_BACKUPS_DIRECTORY &&
       `backups stay in ${LOCAL_BACKUPS_DIRECTORY} on the members' machines, and are lost with them. For disaster recovery, give --backup-target.`,
-    ...[witness, backupTarget].map((address) => sandboxedDirectoryWarning(localDirectoryOf(address))),
     usesS3 &&
       !hasS3Credentials &&
       "the machines have no credentials for S3. Give --s3-credentials, or set them up on each machine.",
@@ -172,19 +179,4 @@ function planWarnings(
       earlierPlan.witness !== witness &&
       "a cluster that has run keeps its witness. Install the new files, restart the members one at a time, and then run quorate witness set.",
   ].filter((line) => typeof line === "string");
-}
-
-/**
- * Returns a warning if the systemd units can't use a directory, because they run with `ProtectHome` and
- * `PrivateTmp`.
- */
-function sandboxedDirectoryWarning(directory: string | undefined): string | false {
-  const [, homeDirectory, tempDirectory] =
-    /^(?:(\/home|\/root|\/run\/user)|(\/tmp|\/var\/tmp))(?:\/|$)/.exec(normalize(directory ?? "")) ?? [];
-  if (homeDirectory !== undefined)
-    return `the units can't see ${directory}, because they hide ${homeDirectory}. Choose a directory elsewhere, such as below /mnt or /srv.`;
-  return (
-    tempDirectory !== undefined &&
-    `each unit has a ${tempDirectory} of its own, which is emptied when it stops. All in ${directory} would be lost then. Choose a directory elsewhere, such as below /mnt or /srv.`
-  );
 }

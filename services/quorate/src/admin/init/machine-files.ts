@@ -12,7 +12,7 @@ import {
 } from "../../installation/layout";
 import { shellQuote } from "../../terminal/command-name";
 import { MEMBER_TLS_FILES } from "../certs/certs-command";
-import { localDirectoryOf } from "./cluster-plan";
+import { initialMembersOf, localDirectoryOf, mayBootstrap } from "./cluster-plan";
 
 /** Environment variables by name. A variable whose value is `undefined` is left out of the file. */
 type EnvironmentVariables = Readonly<Record<string, string | undefined>>;
@@ -80,7 +80,6 @@ function formatInitialCluster(members: readonly PlannedMember[]): string {
 function memberSettings(plan: ClusterPlan, member: PlannedMember, configDir: string): EnvironmentVariables {
   // Listen on all interfaces, because the member's address may be a DNS name, or belong to a NAT gateway.
   const wildcardHosts = [member.hosts.some((host) => isIPv6(host)) ? "::" : "0.0.0.0"];
-  const initialMembers = [...plan.members, ...plan.forgotten].filter(({ isInitial }) => isInitial);
   const otherMembers = plan.members.filter(({ name }) => name !== member.name);
   const tlsFileVariables = MEMBER_TLS_FILES.map(([flag, file]): [string, string] => [
     `ETCD_${flag.slice(2).replaceAll("-", "_").toUpperCase()}`,
@@ -89,8 +88,8 @@ function memberSettings(plan: ClusterPlan, member: PlannedMember, configDir: str
   return {
     ETCD_NAME: member.name,
     ETCD_INITIAL_CLUSTER_TOKEN: plan.cluster,
-    ...(member.isInitial
-      ? { ETCD_INITIAL_CLUSTER: formatInitialCluster(initialMembers) }
+    ...(mayBootstrap(plan, member)
+      ? { ETCD_INITIAL_CLUSTER: formatInitialCluster(initialMembersOf(plan)) }
       : { ETCD_JOIN: otherMembers.map(peerUrlOf).join() }),
     ETCD_LISTEN_CLIENT_URLS: urlOf("https", wildcardHosts, PORTS.clients),
     ETCD_ADVERTISE_CLIENT_URLS: urlOf("https", member.hosts, PORTS.clients),
