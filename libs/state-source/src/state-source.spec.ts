@@ -149,6 +149,20 @@ describe("StateSource", () => {
     await expect(opening).rejects.toThrow("3 is busy, 1 is busy, 2 is not sound");
   });
 
+  it("reads no member while it is unknown whose data is corrupt, not even one that has yet to learn that", async () => {
+    const disputed = { alarms: [{ type: "corrupt" as const, memberId: id(0) }] };
+    const { source, settled } = build({ 1: disputed, 2: disputed, 3: { appliedIndex: 1 as LogIndex } });
+    await expect(settled(open(source(), 0))).rejects.toThrow("the alarm CORRUPT names member 0");
+  });
+
+  it("ignores a dispute that only a lagging member still knows", async () => {
+    const { source, asked, settled } = build({
+      2: { alarms: [{ type: "corrupt", memberId: id(0) }], appliedIndex: 1 as LogIndex },
+    });
+    using _held = await settled(open(source(), 0));
+    expect(asked.at(-1)?.member).toBe(3);
+  });
+
   it("refuses members of several clusters", async () => {
     const { source, settled } = build({ 3: { clusterId: 0xddn } });
     await expect(settled(open(source(), 0))).rejects.toThrow(TwoClustersError);

@@ -101,6 +101,10 @@ export class StateSource {
     appliedIndex = 0,
     bytesPerSecondMax = this.options.bytesPerSecondMax,
   ): Promise<OpenStateView> {
+    if (members.length > 0 && members.every((member) => isDisputed(member, members)))
+      throw new NoSourceError(
+        "No member can be read from: their data differ, and it is unknown whose are corrupt (the alarm CORRUPT names member 0)",
+      );
     const failureReasons: string[] = [];
     let isAnyMemberBusy = false;
     for (const member of readableMembers(members, appliedIndex)) {
@@ -120,7 +124,7 @@ export class StateSource {
       failureReasons.push(`${hexId(member.memberId)} is ${response}`);
     }
     const unhealthyReasons = members
-      .filter((member) => !isHealthy(member))
+      .filter((member) => !isHealthy(member, members))
       .map(({ memberId }) => `${hexId(memberId)} is not sound`);
     const message = `No member can be read from: ${[...failureReasons, ...unhealthyReasons].join(", ")}`;
     throw isAnyMemberBusy ? new BusySourceError(message) : new NoSourceError(message);
@@ -209,12 +213,25 @@ export function readableMembers(members: readonly NodeStatus[], requiredAppliedI
     return rankByRole[memberList.find(({ id }) => id === memberId)?.role ?? "voter"];
   };
   return members
-    .filter(isHealthy)
+    .filter((member) => isHealthy(member, members))
     .toSorted((a, b) => preferenceRank(a) - preferenceRank(b) || b.appliedIndex - a.appliedIndex);
 }
 
-function isHealthy({ memberId, repairing, alarms }: NodeStatus): boolean {
-  return !repairing && !alarms.some((alarm) => alarm.type === "corrupt" && alarm.memberId === memberId);
+function isHealthy(member: NodeStatus, members: readonly NodeStatus[]): boolean {
+  return !member.repairing && !hasCorruptAlarm(member, member.memberId) && !isDisputed(member, members);
+}
+
+/**
+ * Returns true if the members' data differ, and no majority has decided whose are corrupt. The alarm CORRUPT
+ * then names member 0. A lagging member may not have applied the alarm yet, so it also counts if a member that
+ * is further ahead has it.
+ */
+function isDisputed({ appliedIndex }: NodeStatus, members: readonly NodeStatus[]): boolean {
+  return members.some((other) => other.appliedIndex >= appliedIndex && hasCorruptAlarm(other, 0n));
+}
+
+function hasCorruptAlarm({ alarms }: NodeStatus, memberId: bigint): boolean {
+  return alarms.some((alarm) => alarm.type === "corrupt" && alarm.memberId === memberId);
 }
 
 /** No member can be read. The text says why, for each member. */

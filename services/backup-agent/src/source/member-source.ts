@@ -62,7 +62,8 @@ export class MemberSource {
     const statuses = await withSourceErrors(this.#stateSource.survey());
     // Corrupt members are ignored, unless all responding members are corrupt. A corrupt member may be ahead
     // of the others, but no backup is made from it.
-    const readableStatuses = statuses.filter((status) => readableMembers([status]).length > 0);
+    const readable = readableMembers(statuses);
+    const readableStatuses = statuses.filter((status) => readable.includes(status));
     const relevantStatuses = readableStatuses.length > 0 ? readableStatuses : statuses;
     const mostUpToDateStatus = relevantStatuses.reduce((best, other) =>
       best.appliedIndex >= other.appliedIndex ? best : other,
