@@ -43,7 +43,7 @@ export interface AgentOptions {
   readonly key: BackupKey | undefined;
   /** The address of the backup store, in the form that other programs can use to open the store. */
   readonly targetAddress: string;
-  /** True if `--unencrypted` was given, so backups to a new S3 target need no encryption key. */
+  /** True if `--unencrypted` was given, so no target needs an encryption key. */
   readonly isUnencrypted?: boolean;
   /**
    * The key and credential files that are needed to open the backup store. The members remember these paths

@@ -32,7 +32,7 @@ export interface OneBackupOptions {
   /** If true, a full backup is made even if the target's earlier backups have vanished. */
   readonly acceptsLoss: boolean;
   readonly key: BackupKey | undefined;
-  /** True if `--unencrypted` was given, so a backup to a new S3 target needs no encryption key. */
+  /** True if `--unencrypted` was given, so no target needs an encryption key. */
   readonly isUnencrypted: boolean;
   /** The rate limit for reading the member's state. The default is the same as the backup agent's. */
   readonly bytesPerSecondMax: number | undefined;

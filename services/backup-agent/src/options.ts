@@ -94,7 +94,8 @@ export const parseAgentOptions = defineOptions({
     },
     unencrypted: {
       schema: onOrOff(),
-      description: "Store backups in a new target in S3 without an encryption key",
+      description:
+        "Store backups without an encryption key in a new target in S3, or after an encrypted backup in any target",
       default: false,
     },
     scratchDirectory: {

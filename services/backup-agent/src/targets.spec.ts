@@ -300,11 +300,12 @@ describe.each(Object.entries(MODES))("a %s agent", (_, mode) => {
   });
 });
 
-describe.each(Object.entries(MODES))("a %s agent with a target in S3", (_, mode) => {
+describe.each(Object.entries(MODES))("the encryption of a %s agent", (_, mode) => {
   const key = new BackupKey(new Uint8Array(32));
+  const directory = { targetAddress: "/backups" };
 
   /**
-   * Runs one agent after the other, each with a new revision to back up.
+   * Runs one agent after the other, each with a new revision to back up. The default target is in S3.
    *
    * @returns What the last one has done.
    */
@@ -330,6 +331,14 @@ describe.each(Object.entries(MODES))("a %s agent with a target in S3", (_, mode)
     ["a new target with a key", [{ key }]],
     ["a new target with --unencrypted", [{ isUnencrypted: true }]],
     ["an unencrypted chain without either", [{ isUnencrypted: true }, {}]],
+    ["a new directory without either", [directory]],
+    [
+      "an encrypted directory with --unencrypted",
+      [
+        { ...directory, key },
+        { ...directory, isUnencrypted: true },
+      ],
+    ],
   ])("writes to %s", async (_what, agents) => {
     expect(await afterAgents(...agents)).toEqual({ hasWritten: true, failure: undefined });
   });
@@ -337,6 +346,7 @@ describe.each(Object.entries(MODES))("a %s agent with a target in S3", (_, mode)
   it.each([
     ["a new target", [{}], "needs an encryption key"],
     ["an encrypted chain", [{ key }, {}], "is encrypted"],
+    ["an encrypted directory", [{ ...directory, key }, directory], "is encrypted"],
     ["a chain that has got a key", [{ isUnencrypted: true }, { key }, {}], "is encrypted"],
   ])("writes nothing in clear to %s", async (_what, agents, reason) => {
     expect(await afterAgents(...agents)).toEqual({

@@ -35,7 +35,7 @@ import { Subjects } from "@quorate/wire";
 import {
   checkEncryption,
   EncryptionNeededError,
-  requiresExistingChain,
+  isEncryptionUndecided,
   type EncryptionChoice,
 } from "./actors/encryption-rule";
 import { BackupAgent } from "./agent";
@@ -214,7 +214,7 @@ async function startForCluster(
 /** @throws {BlobStoreError | EncryptionNeededError} */
 async function tryTarget(store: DeferredBlobStore, cluster: string, choice: EncryptionChoice): Promise<void> {
   await store.open();
-  if (!requiresExistingChain(choice)) return;
+  if (!isEncryptionUndecided(choice)) return;
   const catalog = new BackupCatalog({
     repository: new BackupRepository({ cluster, key: undefined }, { store }),
   });

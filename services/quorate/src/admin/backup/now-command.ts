@@ -44,7 +44,7 @@ export function nowCommand(): Command {
     .option("--encryption-key-file <file>", "with --target: file with the encryption key")
     .option(
       "--unencrypted",
-      "with --target: store the backup in a new target in S3 without an encryption key",
+      "with --target: store the backup without an encryption key in a new target in S3, or after an encrypted backup",
     )
     .action((flags: BackupNowFlags) =>
       withBackupErrors(async () => {
