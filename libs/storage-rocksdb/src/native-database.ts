@@ -1,4 +1,5 @@
-import { compareBytes, invariant, messageOf } from "@quorate/base";
+import { chmod, stat } from "node:fs/promises";
+import { compareBytes, hasErrorCode, invariant, messageOf } from "@quorate/base";
 import {
   type KeyValueIterator,
   type KeyValueScanOptions,
@@ -145,7 +146,8 @@ export class NativeDatabase {
     engine(); // loads the binding outside the `try`, because a load error is not about this directory
     let openedDatabase: NativeDatabase | undefined;
     try {
-      if (createIfMissing) await makeDirectory(directory);
+      if (createIfMissing) await makeDirectory(directory, 0o700);
+      await keepOthersOut(directory);
       FileGuard.beforeOpen(directory, warn);
       const repairResult = repairOverlaidCopy(directory);
       if (typeof repairResult === "object")
@@ -452,4 +454,17 @@ class EmptyIterator implements KeyValueIterator {
   [Symbol.dispose](): void {
     this.#closed = true;
   }
+}
+
+/**
+ * Removes the rights of the group and of other users from a database's directory. RocksDB makes its files
+ * readable by everybody, and the data directory above may be open too, as the root of a volume often is.
+ */
+async function keepOthersOut(directory: string): Promise<void> {
+  const { mode } = await stat(directory);
+  if ((mode & 0o077) === 0) return;
+  await chmod(directory, mode & 0o7700).catch((error: unknown) => {
+    // The directory belongs to another user, so this process needs those rights itself.
+    if (!hasErrorCode(error, ["EPERM"])) throw error;
+  });
 }

@@ -1,6 +1,6 @@
 import { afterPrefix, binaryString, decodeUtf8, utf8 } from "@quorate/base";
 import { type KeyValueIterator } from "@quorate/storage";
-import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { keyValueStoreContract } from "../../storage/testing/key-value-store.contract";
@@ -78,6 +78,17 @@ describe("RocksKeyValueStore", () => {
       code: "storage-open",
       message: expect.stringMatching(/not a directory/),
     });
+  });
+
+  it("keeps other users out of its directory, also of one that an earlier release has left open", async () => {
+    const directory = newDirectory();
+    const modeAfterOpening = async (): Promise<string> => {
+      await (await open(directory))[Symbol.asyncDispose]();
+      return (statSync(directory).mode & 0o777).toString(8);
+    };
+    expect(await modeAfterOpening()).toBe("700");
+    chmodSync(directory, 0o755);
+    expect(await modeAfterOpening()).toBe("700");
   });
 
   it("says that it lacks a permission", async () => {

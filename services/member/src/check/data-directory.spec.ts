@@ -73,13 +73,25 @@ describe("checkDataDirectory", () => {
     expect(errors()).toContain("is not a directory");
   });
 
-  it("warns of a directory that other users can read, and of too little free space", () => {
-    mkdirSync(data.dir, { mode: 0o755 });
-    const found = checkDataDirectory({ ...data, quotaBytes: 2 ** 60 }).filter(
-      ({ state }) => state === "warning",
+  it.each([
+    ["no directory is closed", undefined, ["raft", "state.damaged-1"]],
+    ["the data directory is closed", "", []],
+    ["member/ is closed", "member", []],
+    ["one database is closed", "member/raft", ["state.damaged-1"]],
+  ])("names the databases that other users can read if %s", (_when, closed, readable) => {
+    for (const name of ["", "member", "member/raft", "member/state.damaged-1", "member/snap"]) {
+      mkdirSync(join(data.dir, name));
+      chmodSync(join(data.dir, name), name === closed ? 0o700 : 0o755);
+    }
+    const remedies = checkDataDirectory(data).flatMap(
+      (finding) => JSON.stringify(finding).match(/chmod[^"]*/) ?? [],
     );
-    expect(found.map(({ subject }) => subject)).toEqual(
-      expect.arrayContaining(["data directory", "free space"]),
+    expect(remedies).toEqual(readable.map((name) => `chmod 700 ${join(data.nodeDir, name)}`));
+  });
+
+  it("warns of too little free space", () => {
+    expect(checkDataDirectory({ ...data, quotaBytes: 2 ** 60 })).toContainEqual(
+      expect.objectContaining({ subject: "free space", state: "warning" }),
     );
   });
 });

@@ -39,7 +39,7 @@ export function checkDataDirectory(data: PlannedData): Finding[] {
   const spaceAdvice = freeSpaceAdvice(fileSystem, quotaBytes, usedBytes(dir));
   return [
     ...((data.directoryOptions && directoryChangeFindings(data.directoryOptions)) ?? contentFindings(data)),
-    ...permissionFindings(dir),
+    ...permissionFindings(data),
     fileSystemWarning === undefined
       ? ok("file system", kind)
       : warning("file system", { ...fileSystemWarning, text: `${dir} (${kind}) ${fileSystemWarning.text}` }),
@@ -139,14 +139,24 @@ function describeLogEnd(nodeDir: string): string {
   return end === undefined ? "" : `: its log ends with entry ${end.index} of term ${end.term}`;
 }
 
-function permissionFindings(dir: string): Finding[] {
-  if (!existsSync(dir) || (statSync(dir).mode & 0o077) === 0) return [];
-  return [
-    warning(FINDING_SUBJECT, {
-      text: `other users of this machine can read ${dir}, and so every key`,
-      remedy: `chmod 700 ${dir}`,
-    }),
-  ];
+/** Warns of each database that other users can reach. One closed directory on the way keeps them out. */
+function permissionFindings({ dir, nodeDir }: PlannedData): Finding[] {
+  if (!isOpenDirectory(dir) || !isOpenDirectory(nodeDir)) return [];
+  return readdirSync(nodeDir)
+    .filter((name) => /^(?:raft|state)\b/.test(name))
+    .map((name) => join(nodeDir, name))
+    .filter(isOpenDirectory)
+    .map((database) =>
+      warning(FINDING_SUBJECT, {
+        text: `other users of this machine can read ${database}, and so the keys and values in it`,
+        remedy: `chmod 700 ${database}`,
+      }),
+    );
+}
+
+function isOpenDirectory(path: string): boolean {
+  const stats = statSync(path, { throwIfNoEntry: false });
+  return stats?.isDirectory() === true && (stats.mode & 0o077) !== 0;
 }
 
 function usedBytes(dir: string): number {
