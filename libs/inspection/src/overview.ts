@@ -354,8 +354,8 @@ export interface GatewayFacts {
 export interface GatewaySecurity {
   readonly openAddresses: readonly OpenAddressFacts[];
   /**
-   * The settings that make one listen address less secure than the gateway's other addresses. Enabling
-   * authentication doesn't remove these weaknesses.
+   * The settings that make one listen address, or the gateway's broker, less secure than the gateway's other
+   * addresses. Enabling authentication doesn't remove these weaknesses.
    */
   readonly weaknesses: readonly { readonly url: string; readonly text: string; readonly remedy: string }[];
   readonly hasAuditLog: boolean;

@@ -19,6 +19,20 @@ export interface BrokerInfo {
   readonly isHandshakeFirst: boolean;
 }
 
+/** The fields of a broker's INFO that show whether it has users. */
+export interface BrokerLoginInfo {
+  readonly auth_required?: boolean | undefined;
+  /**
+   * A broker sends a nonce if some of its users have nkeys, even if the broker also accepts clients without
+   * an nkey.
+   */
+  readonly nonce?: string | undefined;
+}
+
+export function brokerHasUsers(info: BrokerLoginInfo): boolean {
+  return info.auth_required === true || info.nonce !== undefined;
+}
+
 /**
  * Reads the INFO of a broker without logging in.
  *

@@ -1,5 +1,11 @@
 export * from "./broker-access";
-export { fetchBrokerInfo, countIndependentBrokers, type BrokerInfo } from "./broker-info";
+export {
+  brokerHasUsers,
+  fetchBrokerInfo,
+  countIndependentBrokers,
+  type BrokerInfo,
+  type BrokerLoginInfo,
+} from "./broker-info";
 export { BrokerPings } from "./broker-pings";
 export type { BrokerTlsSettings } from "./broker-tls";
 export * from "./connect-with-retry";

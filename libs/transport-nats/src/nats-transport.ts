@@ -1,6 +1,7 @@
 import { type Clock, pause, type Timer } from "@quorate/base";
 import { TransportCore, type DirectLinkProvider, type Transport } from "@quorate/transport";
 import { connect, NatsError, type NatsConnection } from "nats";
+import { brokerHasUsers } from "./broker-info";
 import { BrokerPings } from "./broker-pings";
 import { internalsOf } from "./client-internals";
 import { BrokerClosedError, BrokerRefusedError, BrokerUnreachableError } from "./errors";
@@ -83,6 +84,7 @@ export const NatsTransport = {
       });
       return Object.assign(transport, {
         broker: () => describeBroker(connection),
+        brokerHasUsers: () => connection.info && brokerHasUsers(connection.info),
         inboxPrefix: () => logins.inboxPrefix,
       });
     } catch (error) {

@@ -14,6 +14,8 @@ export interface Transport extends AsyncDisposable {
   readonly wholeBytesMax?: number | undefined;
   /** Describes the broker of the latest connection. */
   broker?(): { readonly name: string; readonly version: string; readonly address: string } | undefined;
+  /** Whether the broker of the latest connection has users. `undefined` if that is unknown. */
+  brokerHasUsers?(): boolean | undefined;
   /**
    * The prefix of the subjects on which the broker lets this client receive. It may change after a reconnect.
    */

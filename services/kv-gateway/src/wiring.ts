@@ -21,7 +21,7 @@ import { parseHomeMemberId, HomeMemberResolver } from "./routing/home-member-res
 import { apiMethods } from "./operations/methods";
 import { redactQuoted, type FailureListener } from "./call/request-failure";
 import { Gateway } from "./gateway";
-import { openAddresses, warnOfOpenAddresses } from "./monitoring/open-addresses";
+import { openAddresses, warnOfOpenAddresses, warnOfOpenBrokers } from "./monitoring/open-addresses";
 import { ClientPorts } from "./front/client-port/client-ports";
 import { httpApi } from "./front/http/http-api";
 import { loadThread } from "./threads/load-thread";
@@ -92,6 +92,8 @@ export interface RunningGateway {
   readonly clientUrls: readonly string[];
   /** The checks of `/livez`. */
   readonly liveChecks: readonly HealthCheck[];
+  /** Whether authentication is on. False until the gateway has learned the cluster's users. */
+  isAuthEnabled(): boolean;
   /**
    * Stops the gateway. First `/readyz` begins to fail, while requests are still served for `shutdownDelayMs`.
    * Then the gateway refuses new calls, waits up to `shutdownGraceMs` for running calls, and closes
@@ -345,6 +347,7 @@ async function startServers(
     ...(dependencies.otherAddresses ?? []),
   ];
   warnOfOpenAddresses(openAddresses(addresses, options), { users: gateway.users, logger });
+  warnOfOpenBrokers(transport, logger);
   dependencies.limits.register(registry, () => ports.connectionCount);
   const natsApi = new NatsApi(
     transport,
@@ -415,6 +418,7 @@ async function startServers(
   return {
     clientUrls: ports.urls.client,
     liveChecks: api.liveChecks,
+    isAuthEnabled: () => gateway.users.access?.state.isEnabled === true,
     stop: () => (stopPromise ??= stop()),
   };
 }

@@ -19,6 +19,7 @@ import { createMemberDirectLink } from "@quorate/service";
 import { peerUrlsWithoutCertificates, peerWeaknesses } from "@quorate/broker";
 import { configuredDataDir, writeMemberIdentity } from "@quorate/member-directory";
 import { redirectClientsOnQuorumLoss } from "./broker/quorum-loss";
+import { warnOfOpenPeerUrl } from "./broker/open-peer-url";
 import { PeerTracker } from "./broker/peer-tracker";
 import { Redialler } from "./broker/redialler";
 import {
@@ -245,6 +246,14 @@ export class MemberProcess {
       },
     });
     cleanupStack.defer(() => gateway.stop());
+    cleanupStack.use(
+      warnOfOpenPeerUrl(this.options, {
+        acceptsPeers: () => this.#host.broker?.isLocked === false,
+        isAuthEnabled: () => gateway.isAuthEnabled(),
+        clock: systemClock,
+        logger: this.#logger,
+      }),
+    );
     gatewayLogger.info("serving client requests", {
       urls: gateway.clientUrls,
       cluster: this.options.cluster,

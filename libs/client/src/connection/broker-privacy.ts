@@ -1,16 +1,11 @@
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
+import { brokerHasUsers, type BrokerLoginInfo } from "@quorate/transport-nats";
 import { QuorateError } from "../errors";
 
 /** The fields of a NATS server's INFO message that show whether other clients could eavesdrop. */
-export interface BrokerServerInfo {
+export interface BrokerServerInfo extends BrokerLoginInfo {
   readonly server_name?: string | undefined;
   readonly cluster?: string | undefined;
-  readonly auth_required?: boolean | undefined;
-  /**
-   * A broker sends a nonce if some of its users have nkeys, even if the broker also accepts clients without
-   * an nkey.
-   */
-  readonly nonce?: string | undefined;
 }
 
 /** Returns why a password or token must not be sent at the moment, or `undefined` if it may. */
@@ -30,7 +25,7 @@ export function privacyError(
   // An application's connection has no server info while it reconnects.
   if (broker === undefined) return new QuorateError("UNAVAILABLE", "not connected to the broker", "definite");
   if (broker.server_name?.endsWith(PRIVATE_BROKER_SUFFIX) === true) return undefined;
-  const hasUsers = broker.auth_required === true || broker.nonce !== undefined;
+  const hasUsers = brokerHasUsers(broker);
   if (hasUsers && hasOwnInbox) return undefined;
   const remedy = hasUsers
     ? "Log in to the broker with a secret of your own (credentialsFile, --broker-credentials), or use a client address (--endpoints). " +

@@ -1,5 +1,6 @@
 import { AccessControl, INITIAL_AUTH_STATE } from "@quorate/auth";
-import { openAddresses, warnOfOpenAddresses } from "./open-addresses";
+import type { TransportStatus } from "@quorate/transport";
+import { brokerWeaknesses, openAddresses, warnOfOpenAddresses, warnOfOpenBrokers } from "./open-addresses";
 
 describe("openAddresses", () => {
   const local = [
@@ -52,5 +53,41 @@ describe("warnOfOpenAddresses", () => {
   it("is silent in a cluster with users, or without open addresses", () => {
     expect(start(["http://10.0.0.1:1"]).turn(true)).toBe(0);
     expect(start([]).turn(false)).toBe(0);
+  });
+});
+
+describe("a broker", () => {
+  const connectionTo = (address: string, hasUsers = false) => ({
+    status: "connected" as TransportStatus,
+    broker: () => ({ name: "b", version: "2", address }),
+    brokerHasUsers: () => hasUsers,
+  });
+
+  it.each([
+    ["10.0.0.1:4222", false, ["nats://10.0.0.1:4222"]],
+    ["nats.example:4222", false, ["nats://nats.example:4222"]],
+    ["10.0.0.1:4222", true, []],
+    ["127.0.0.1:4222", false, []],
+    ["[::1]:4222", false, []],
+    ["localhost:4222", false, []],
+  ])("at %s, with users: %s, is open at %j", (address, hasUsers, urls) => {
+    expect(brokerWeaknesses(connectionTo(address, hasUsers)).map(({ url }) => url)).toEqual(urls);
+  });
+
+  it("without users is logged once, also if the gateway moves to it later", () => {
+    const warnings: unknown[] = [];
+    const transport = { ...connectionTo("10.0.0.1:4222"), onStatus: jest.fn() };
+    warnOfOpenBrokers(transport, { warn: (text, facts) => void warnings.push([text, facts?.["urls"]]) });
+    const [onStatus] = transport.onStatus.mock.calls[0] as [() => void];
+    for (const address of ["10.0.0.1:4222", "10.0.0.2:4222", "10.0.0.1:4222"]) {
+      Object.assign(transport, connectionTo(address));
+      onStatus();
+    }
+    expect(warnings).toEqual(
+      ["nats://10.0.0.1:4222", "nats://10.0.0.2:4222"].map((url): unknown => [
+        expect.stringMatching(/^INSECURE: /),
+        [url],
+      ]),
+    );
   });
 });

@@ -1,5 +1,7 @@
+import type { GatewaySecurity } from "@quorate/inspection";
 import { isEncryptedUrl, isLocalUrl, type TlsSettings } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
+import type { Transport } from "@quorate/transport";
 import type { AuthView } from "../middleware/auth/auth-view";
 
 export interface OpenAddressesDependencies {
@@ -48,5 +50,41 @@ export function warnOfOpenAddresses(
     wasOpen = isOpen;
   };
   users.onChange(check);
+  check();
+}
+
+type BrokerConnection = Pick<Transport, "status" | "broker" | "brokerHasUsers">;
+
+/**
+ * Returns the gateway's broker if it has no users, and the gateway reaches it at an address other than
+ * loopback. Authentication doesn't close such a broker, because its clients can talk to the members directly.
+ */
+export function brokerWeaknesses(transport: BrokerConnection): GatewaySecurity["weaknesses"] {
+  const broker = transport.status === "connected" ? transport.broker?.() : undefined;
+  if (broker === undefined || transport.brokerHasUsers?.() !== false) return [];
+  const url = `nats://${broker.address}`;
+  if (isLocalUrl(url)) return [];
+  return [
+    {
+      url,
+      text: "the broker has no users, so whoever can connect to it can read and write all keys, even with authentication on",
+      remedy: "Give the brokers users: quorate broker-config.",
+    },
+  ];
+}
+
+/** Logs one warning for each broker with a weakness that the gateway connects to, now or later. */
+export function warnOfOpenBrokers(
+  transport: BrokerConnection & Pick<Transport, "onStatus">,
+  logger: Pick<Logger, "warn">,
+): void {
+  const loggedUrls = new Set<string>();
+  const check = (): void => {
+    for (const { url, text, remedy } of brokerWeaknesses(transport)) {
+      if (!loggedUrls.has(url)) logger.warn(`INSECURE: ${text}`, { urls: [url], remedy });
+      loggedUrls.add(url);
+    }
+  };
+  transport.onStatus(check);
   check();
 }

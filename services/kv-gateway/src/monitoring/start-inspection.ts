@@ -5,7 +5,7 @@ import type { GatewaySecurity, OpenAddressFacts } from "@quorate/inspection";
 import { describeProcess } from "@quorate/service";
 import { MetricRegistry } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
-import { withoutCertificates } from "./open-addresses";
+import { brokerWeaknesses, withoutCertificates } from "./open-addresses";
 import type { Gateway } from "../gateway";
 import {
   registerCertificateMetrics,
@@ -31,7 +31,7 @@ export interface InspectionDependencies extends Pick<GatewayReporterOptions, "se
   readonly gateway: Gateway;
   readonly registry: MetricRegistry;
   readonly queueGroupClients: QueueGroupClients;
-  readonly transport: Pick<Transport, "status" | "broker">;
+  readonly transport: Pick<Transport, "status" | "broker" | "brokerHasUsers">;
   /** Further certificate files of this process, whose expiry is reported. */
   readonly otherCertificates?: CertificateFiles;
   /** Further addresses on which this process lets clients reach the cluster. */
@@ -52,7 +52,7 @@ export async function startInspection(
   const { gateway, registry, transport, otherCertificates, ownBrokerUrls, queueGroupClients } = dependencies;
   const describeSecurity = (): GatewaySecurity => ({
     openAddresses: listOpenAddresses(options, dependencies),
-    weaknesses: dependencies.weaknesses ?? [],
+    weaknesses: [...(dependencies.weaknesses ?? []), ...brokerWeaknesses(transport)],
     hasAuditLog: options.auditLog !== undefined,
     nodeVersion: process.versions.node,
     brokerVersion: transport.broker?.()?.version,
