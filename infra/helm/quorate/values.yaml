@@ -52,7 +52,7 @@ members:
     className: ""
     # A member's claim when replicas is lowered: Retain or Delete. With Delete, scaling to 0 deletes all data.
     whenScaled: Retain
-  # A member stays within its memory limit, and its caches fill it, so it requests as much. 320Mi is the least.
+  # A member sizes its caches and queues by its memory limit, and fills it, so it requests as much. 320Mi is the least.
   # If you change only the request or only the limit, the other one follows where the pod would be invalid.
   resources:
     requests:
@@ -108,7 +108,7 @@ networkPolicy:
   monitoring: []
   # Peers at which members reach the API server for members.readScale, on port 443 or 6443. Empty: any address.
   apiServers: []
-  # More egress rules for all pods, for example to S3 or a trace collector.
+  # More egress rules for all pods, for example to the witness or a trace collector. One with the port of backups.target replaces the chart's.
   egress: []
 
 podDisruptionBudget:
@@ -136,7 +136,7 @@ prometheusRule:
 # Backup agents: beside each member's broker (stacked), or pods of their own. One of them makes the backups.
 backups:
   enabled: false
-  # s3://bucket/prefix?region=…&endpoint=…; networkPolicy.egress must allow it. Not used with a claim.
+  # s3://bucket/prefix?region=…&endpoint=…; the NetworkPolicy allows its port. Not used with a claim.
   target: ""
   # Or an existing claim that pods on several nodes can write to.
   claimName: ""

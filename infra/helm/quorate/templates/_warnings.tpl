@@ -21,14 +21,22 @@
 {{- end -}}
 {{- end -}}
 
+{{- /* The port of the backup target, if the pods use one and no rule of networkPolicy.egress allows it. The chart then opens it. */ -}}
+{{- define "quorate.backupPort" -}}
+{{- if and (or .Values.backups.enabled (include "quorate.initialBackup" .)) (not .Values.backups.claimName) -}}
+{{- $port := include "quorate.remotePort" (default "" .Values.backups.target) -}}
+{{- if and $port (not (include "quorate.allowsPort" (dict "rules" .Values.networkPolicy.egress "port" (atoi $port)))) -}}
+{{- $port -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{- /* A warning for each address in the values that the chart's own NetworkPolicy keeps the pods from. */ -}}
 {{- define "quorate.policyWarnings" -}}
 {{- $values := .Values -}}
 {{- $witness := default (dict) (index $values "witness") -}}
 {{- $addresses := dict "the witness" (default (ternary $witness.address "" (not $witness.claimName)) (get (default (dict) $values.members.settings) "witness")) -}}
-{{- if and (or $values.backups.enabled (include "quorate.initialBackup" .)) (not $values.backups.claimName) -}}
-{{- $_ := set $addresses "backups.target" $values.backups.target -}}
-{{- end -}}
+{{- $backupPort := include "quorate.backupPort" . -}}
 {{- range $part := list "members" "gateways" "fanouts" "backups" -}}
 {{- range index (default (dict) (index $values $part)) "env" -}}
 {{- if regexMatch "^OTEL_EXPORTER_.*ENDPOINT$" .name -}}
@@ -39,7 +47,7 @@
 {{- $opensApiPorts := and (include "quorate.readsScale" .) (not (index $values.networkPolicy "apiServers")) -}}
 {{- range $what, $address := $addresses -}}
 {{- with include "quorate.remotePort" (default "" $address) -}}
-{{- if not (include "quorate.allowsPort" (dict "rules" $values.networkPolicy.egress "port" (atoi .))) -}}
+{{- if not (or (eq . $backupPort) (include "quorate.allowsPort" (dict "rules" $values.networkPolicy.egress "port" (atoi .)))) -}}
 {{- if and $opensApiPorts (has . (list "443" "6443")) (or (eq $what "the witness") (eq $values.topology "stacked")) }}
 
 Only the NetworkPolicy for the API server lets members reach {{ $what }}. Allow port {{ . }} in networkPolicy.egress, too.

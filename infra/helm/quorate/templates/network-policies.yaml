@@ -133,6 +133,11 @@ spec:
             matchLabels:
               {{- include "quorate.selector" (dict "root" . "component" "member") | nindent 14 }}
     {{- end }}
+    {{- with include "quorate.backupPort" . }}
+    # The backup target. A rule for this port in networkPolicy.egress replaces this one, and can name addresses.
+    - ports:
+        - port: {{ . }}
+    {{- end }}
     {{- with .Values.networkPolicy.egress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

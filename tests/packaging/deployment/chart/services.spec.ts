@@ -214,6 +214,32 @@ it("separate agents with a claim keep their name in a new pod, so that they noti
   expect(containerOf({ ...SERVICES, backups: BACKUPS }, "backups").args).toContain("--name=backups");
 });
 
+describe("the NetworkPolicy of the chart", () => {
+  const target = "s3://bucket/prefix?endpoint=http://minio:9000";
+  const backups = { enabled: true, target, encryptionSecret: "key" };
+  const narrowRule = { ports: [{ port: 9000 }], to: [{ podSelector: {} }] };
+
+  it.each([
+    [
+      "separate agents",
+      { ...SERVICES, backups: { ...backups, target: "s3://b/p" } },
+      [{ ports: [{ port: 443 }] }],
+    ],
+    ["agents beside members", { backups }, [{ ports: [{ port: 9000 }] }]],
+    ["a witness at the same store", { backups, witness: { address: target } }, [{ ports: [{ port: 9000 }] }]],
+    ["a narrower rule of the user", { backups, networkPolicy: { egress: [narrowRule] } }, [narrowRule]],
+    ["a claim", { backups: { ...backups, claimName: "share" } }, []],
+    ["backups that are off", { backups: { ...backups, enabled: false } }, []],
+  ])("has the right rule for the backup target with %s", (_what, values, rules) => {
+    const { spec } = renderChart({ ...PLAIN, ...values }).find(({ metadata }) =>
+      metadata.name.endsWith("-member-peers"),
+    )!;
+    const egress = spec!["egress"] as { ports: { port: number }[] }[];
+    expect(egress.filter(({ ports }) => ports.some(({ port }) => [443, 9000].includes(port)))).toEqual(rules);
+    expect(warningsOf({ ...PLAIN, ...values })).toEqual([]);
+  });
+});
+
 describe("the notes of the chart", () => {
   const address = "s3://bucket/prefix?endpoint=http://minio:9000&region=a";
 
@@ -221,10 +247,6 @@ describe("the notes of the chart", () => {
     ["the witness", { witness: { address } }],
     ["the witness", { members: { settings: { witness: address } } }],
     ["the witness", { witness: { address: "s3://b/p" }, networkPolicy: { apiServers: [{ ipBlock: {} }] } }],
-    [
-      "backups.target",
-      { ...SERVICES, backups: { enabled: true, target: "s3://b/p", encryptionSecret: "key" } },
-    ],
     [
       "the collector",
       { members: { env: [{ name: "OTEL_EXPORTER_OTLP_ENDPOINT", value: "http://c:4318" }] } },
