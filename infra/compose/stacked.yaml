@@ -11,7 +11,7 @@ x-member: &member
   restart: unless-stopped
   # Running requests get 3 s. Then the leadership is transferred, the databases are closed, and the broker ends last.
   stop_grace_period: 30s
-  # A member stays within this limit. 320m is the least.
+  # A member sizes its caches and queues by this limit. 320m is the least.
   mem_limit: ${QUORATE_MEMORY:-1g}
   networks: [quorate]
   read_only: true

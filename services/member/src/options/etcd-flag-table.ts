@@ -244,7 +244,7 @@ export const ETCD_FLAGS = {
   Unsafe: {
     "force-new-cluster": supportedFlag(
       "switch",
-      "It works once, until a start without it. The cluster gets a new id.",
+      "It acts only once: later starts ignore it. To force again, first start the member without it. The cluster gets a new id.",
     ),
     "unsafe-no-fsync": ignoredFlag("switch", "a write is always synced before it is acknowledged"),
   },

@@ -92,7 +92,7 @@ export const MEMBER_OPTIONS = {
   forceNewCluster: {
     schema: onOrOff(),
     description:
-      "UNSAFE, after permanent quorum loss: this survivor becomes the only member of a new cluster. The flag acts only once: later starts ignore it",
+      "UNSAFE, after permanent quorum loss: this survivor becomes the only member of a new cluster. The flag acts only once: later starts ignore it. To force again, first start without it",
     default: false,
   },
   listenNatsUrl: {

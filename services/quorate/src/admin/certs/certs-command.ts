@@ -129,7 +129,9 @@ function revokeCommand(): Command {
             `${name} is a member. To shut out a member, remove it from the cluster and replace the CAs: quorate certs renew-ca.`,
           );
       for (const name of names) directory.revoke(name);
-      print(`Copy revoked.crl to the members. It takes effect without a restart. ${INIT_CLUSTER_HINT}`);
+      print(
+        `Copy revoked.crl to the members. It takes effect without a restart, if their --client-crl-file names it. ${INIT_CLUSTER_HINT}`,
+      );
     });
 }
 
