@@ -56,7 +56,7 @@ export class LoginAttempts {
     private readonly clock: Clock,
   ) {}
 
-  get connectionOptions(): ConnectionOptions {
+  get connectionOptions(): ConnectionOptions & { readonly authenticator: Authenticator } {
     const authenticator: Authenticator = (nonce) => {
       const loginFields = this.options.authenticator?.(nonce);
       // Remember this attempt's inbox prefix now. Other connections may share the credentials file, and

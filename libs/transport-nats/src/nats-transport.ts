@@ -1,6 +1,7 @@
 import { type Clock, pause, type Timer } from "@quorate/base";
 import { TransportCore, type DirectLinkProvider, type Transport } from "@quorate/transport";
-import { connect, NatsError, type NatsConnection } from "nats";
+import { NatsError, type NatsConnection } from "nats";
+import { connectAbortably } from "./abortable-connect";
 import { brokerHasUsers } from "./broker-info";
 import { BrokerPings } from "./broker-pings";
 import { internalsOf } from "./client-internals";
@@ -125,7 +126,8 @@ export async function dial(
       });
     }
     const logins = new LoginAttempts(options, clock);
-    const connecting = connect(logins.connectionOptions);
+    const attempt = new AbortController();
+    const connecting = connectAbortably(logins.connectionOptions, attempt.signal);
     const handshakeOrderCheck = logins.hasWrongHandshakeOrder().then((isOrderWrong) => {
       if (!isOrderWrong) return connecting;
       deadline = Math.min(clock.now(), initialDeadline) + connectTimeoutMs;
@@ -140,6 +142,7 @@ export async function dial(
       logins.succeeded();
       return { connection, logins };
     } catch (error) {
+      attempt.abort();
       logins.cancelOrderDetection();
       if (error instanceof NatsError && error.isAuthError()) {
         // A single refusal is retried, because nats-server refuses even correct logins while it reloads its

@@ -2,6 +2,7 @@ import { once } from "node:events";
 import net, { type AddressInfo, type Socket } from "node:net";
 import { systemClock } from "@quorate/base";
 import type { Transport } from "@quorate/transport";
+import { BrokerUnreachableError } from "./errors";
 import { NatsTransport } from "./nats-transport";
 import type { TransportNotice } from "./notice";
 
@@ -38,6 +39,20 @@ describe("a reconnect", () => {
   function reconnected(transport: Transport): Promise<void> {
     return new Promise((resolve) => transport.onStatus((status) => status === "connected" && resolve()));
   }
+
+  it("after a failed first connect to silent brokers leaves no socket open but the application's", async () => {
+    const [bystander, ...brokers] = [await startBroker(), await startBroker(), await startBroker()];
+    for (const broker of brokers) broker.isSilent = true;
+    const options = { name: "test", servers: brokers.map(({ url }) => url), connectTimeoutMs: 300 };
+    const connecting = NatsTransport.connect(options, { clock: systemClock });
+    const ownSocket = net.connect(Number(new URL(bystander.url).port), "127.0.0.1");
+    await expect(connecting).rejects.toThrow(BrokerUnreachableError);
+    const sockets = brokers.flatMap((broker) => broker.sockets);
+    expect(sockets.length).toBeGreaterThan(0);
+    await Promise.all(sockets.filter(({ closed }) => !closed).map((socket) => once(socket, "close")));
+    expect(ownSocket.destroyed).toBe(false);
+    ownSocket.destroy();
+  }, 10_000);
 
   it("after a silent broker tries the others first", async () => {
     const brokers = [await startBroker(), await startBroker()];
