@@ -100,8 +100,9 @@ export interface BucketTransaction<S extends Schema> {
  * `QuorateClient.bucket`.
  *
  * The schema checks each value when it is written and when it is read. An invalid value causes an
- * {@link InvalidValueError}, which names the key. The stored value is the schema's result: it has the
- * schema's defaults, and lacks the fields that the schema strips.
+ * {@link InvalidValueError}, which names the key. The stored value has the schema's defaults, and lacks
+ * the fields that the schema strips. If the schema transforms a value, its input is stored, and each read
+ * transforms it again. So hash or encrypt a secret before the call, and not in the schema.
  */
 export class Bucket<S extends Schema> {
   readonly #client: BucketClient;

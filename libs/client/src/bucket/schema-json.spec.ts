@@ -21,6 +21,16 @@ class Wrapper {
   }
 }
 
+class User {
+  readonly initial: string;
+
+  constructor(readonly name: string) {
+    this.initial = name.charAt(0);
+  }
+}
+
+const USER = NAME.transform(({ name }) => new User(name));
+
 describe("the JSON that is stored for a value", () => {
   it.each<[string, Schema, unknown, unknown]>([
     ["strips", NAME, { name: "a", password: "p" }, { name: "a" }],
@@ -76,6 +86,16 @@ describe("the JSON that is stored for a value", () => {
     ],
     ["hides its input", { parse: (raw) => new Wrapper(raw) }, { a: 1 }, { a: 1 }],
     ["hides its input in a field", { parse: (raw) => ({ inner: new Wrapper(raw) }) }, { a: 1 }, { a: 1 }],
+    ["hides its input later", { parse: (raw) => Promise.resolve(new Wrapper(raw)) }, { a: 1 }, { a: 1 }],
+    ["hides a clone", { parse: (raw) => new Wrapper(structuredClone(raw)) }, { a: 1 }, { a: 1 }],
+    ["hides a field", NAME.transform(({ name }) => new Wrapper(name)), { name: "a" }, { name: "a" }],
+    [
+      "hides unknown fields",
+      NAME.loose().transform((all) => new Wrapper(all)),
+      { name: "a", more: 1 },
+      { name: "a", more: 1 },
+    ],
+    ["makes an instance with a computed field", USER, new User("ann"), { name: "ann" }],
   ])("fits a schema that %s", async (_what, schema, given, expected) => {
     expect(await stored(schema, given)).toEqual(expected);
   });
@@ -84,6 +104,17 @@ describe("the JSON that is stored for a value", () => {
     const schema = z.object({ token: z.string().default(() => crypto.randomUUID()), ...more });
     const json = await toStoredJson(schema, '{"tags":"a"}');
     expect(await readJson(schema, json)).toEqual(await readJson(schema, json));
+  });
+
+  const WITH_PASSWORD = { name: "a", password: "p" };
+
+  it.each<[string, Schema, unknown]>([
+    ["an instance", USER, WITH_PASSWORD],
+    ["an instance with private state", NAME.transform((known) => new Wrapper(known)), WITH_PASSWORD],
+    ["an instance in a new field", NAME.transform(({ name }) => ({ user: new User(name) })), WITH_PASSWORD],
+    ["a list of instances", z.object({ users: z.array(USER) }), { users: [{ name: "b" }, WITH_PASSWORD] }],
+  ])("is refused if a schema that makes %s strips a field", async (_what, schema, given) => {
+    await expect(stored(schema, given)).rejects.toThrow('doesn\'t read the field "password"');
   });
 
   it("is refused if no two readers would get the same", async () => {

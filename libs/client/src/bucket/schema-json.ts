@@ -7,7 +7,8 @@
  * Normally the schema's result is stored as it is. That fails if the schema transforms values: its result is
  * then not a valid input, or would be transformed twice. In that case the caller's input is stored, with
  * three changes. The schema's defaults are added. Fields that the schema ignores are removed. Fields that the
- * schema requires and then drops, such as a password, are blanked.
+ * schema requires and then drops, such as a password, are blanked if that leaves the result the same. So the
+ * input of a one-way transform, such as a hash, is stored.
  *
  * A schema can't be inspected, so this module learns its behaviour by parsing trial values. The functions are
  * generators that yield each JSON text to parse. With a synchronous schema they need no `await`, so a write
@@ -27,9 +28,9 @@ import { isRecord } from "../values/record";
 
 /**
  * A computation that needs the schema: it yields JSON texts, and is resumed with the schema's result for
- * each.
+ * each. To observe the schema, it may yield a ready input instead of a text.
  */
-type ParseSteps<T> = Generator<string, T, unknown>;
+type ParseSteps<T> = Generator<string | { readonly input: unknown }, T, unknown>;
 
 /**
  * All fields of a JSON value that share one path, such as `items[].note`. Each field is given as the object
@@ -78,7 +79,7 @@ function runSteps<T>(schema: Schema, steps: ParseSteps<T>, step = steps.next()):
     let result: unknown;
     try {
       // Each parse gets a copy of its own, because some schemas change their input.
-      result = parseWith(schema, JSON.parse(step.value));
+      result = parseWith(schema, typeof step.value === "string" ? JSON.parse(step.value) : step.value.input);
     } catch (error) {
       step = steps.throw(error);
       continue;
@@ -126,11 +127,59 @@ function* chooseStoredForm(givenValue: unknown, schemaResult: unknown): ParseSte
     for (const [holder, name] of (yield* ignoredFields(candidateForm, schemaResult, givenValue)).flat())
       delete holder[name];
     yield* blankDroppedFields(candidateForm, schemaResult, givenValue);
+    if (!isFullyComparable(schemaResult)) yield* checkUnreadFields(candidateForm, schemaResult);
     return candidateForm;
   }
   throw new TypeError(
     "the schema gives another result each time, and doesn't accept its own result. Make random values and times before the call",
   );
+}
+
+/**
+ * Keeps the fields that a schema strips out of the store if its result has a class instance. An instance may
+ * have private state, so comparing results can't find these fields. This function records which fields the
+ * schema reads instead.
+ *
+ * If the schema reads nothing of an object, the instance wraps that object, and all of it is stored. If the
+ * schema skips only some fields, it has either stripped them or kept the whole object in private. Storing
+ * them could leak a secret, and removing them could lose data, so the value is refused. The exception is a
+ * field that the result has anyway: the class computes it, so it is removed.
+ */
+function* checkUnreadFields(storedForm: unknown, schemaResult: unknown): ParseSteps<void> {
+  const readNamesByObject = new Map<unknown, Set<string>>();
+  const withRecordedReads = (part: unknown): unknown => {
+    if (Array.isArray(part)) return part.map(withRecordedReads);
+    if (!isPlainObject(part)) return part;
+    const copy = Object.fromEntries(Object.keys(part).map((name) => [name, withRecordedReads(part[name])]));
+    return new Proxy(copy, {
+      get(target, name) {
+        // A look at `then` or `constructor` only tests what kind of object this is.
+        if (typeof name === "string" && (Object.hasOwn(part, name) || !(name in Promise.prototype)))
+          readNamesByObject.getOrInsertComputed(part, () => new Set()).add(name);
+        return Reflect.get(target, name) as unknown;
+      },
+    });
+  };
+  try {
+    // The comparison reads the parts of the input that the result holds in public.
+    isSameResult(yield { input: withRecordedReads(storedForm) }, schemaResult);
+  } catch {
+    // `structuredClone` refuses a proxy. A schema that clones its input reads all of it.
+    return;
+  }
+  const check = (part: unknown, resultPart: unknown): void => {
+    if (!isContainer(part)) return;
+    for (const name of Object.keys(part)) {
+      const resultField = Object.getOwnPropertyDescriptor(Object(resultPart), name);
+      if (readNamesByObject.get(part)?.has(name) !== false) check(part[name], resultField?.value);
+      else if (resultField !== undefined) delete part[name];
+      else
+        throw new TypeError(
+          `the schema doesn't read the field "${name}", and makes an object of a class, so the field can't be stripped. Leave it out, or add it to the schema`,
+        );
+    }
+  };
+  check(storedForm, schemaResult);
 }
 
 /** Returns whether the schema parses `value` to `result`. */
