@@ -12,7 +12,7 @@ describe("Informer", () => {
     bench.store.put("other", "x");
     await using informer = bench.informer();
     const events = informer.events();
-    expect([informer.revision, informer.size]).toEqual([0, 0]);
+    expect(informer.revision).toBe(0);
     await bench.settled(informer.synced);
     expect(informer.revision).toBe(3);
     expect(informer.get("/a")).toMatchObject({ keyText: "/a", value: "1", modRevision: 2, version: 1 });
@@ -23,6 +23,24 @@ describe("Informer", () => {
     expect(await bench.nextEvents(events, 4)).toEqual(["+/a=1@2", "~/a=1>2@4", "+/b=3@5", "-/a=2@6"]);
     expect(contentOf(informer)).toEqual({ "/b": "3" });
     expect(informer.revision).toBe(6);
+  });
+
+  it("refuses reads until it has listed the range, and stays readable after its close", async () => {
+    const bench = new InformerBench();
+    bench.store.fanout(1);
+    bench.store.put("/a", "1");
+    const [informer, closedEarly] = [bench.informer(), bench.informer()];
+    const expectRefusals = (early: Informer<string>): void => {
+      const reads = [() => early.get("/a"), () => early.look("/a"), () => early.size];
+      for (const read of [...reads, () => [...early.entries()], () => [...early.invalid()]])
+        expect(read).toThrow("Await informer.synced");
+    };
+    expectRefusals(informer);
+    await closedEarly.close();
+    await bench.settled(informer.synced);
+    await informer.close();
+    expect(contentOf(informer)).toEqual({ "/a": "1" });
+    expectRefusals(closedEarly);
   });
 
   it("reads a long list in pages at one revision, and misses no change in between", async () => {

@@ -99,7 +99,7 @@ const PROGRESS_INTERVAL_MS = 100;
  * 3. Changes found by reading the range again are normal events. A key that was created and deleted in
  *    between has none.
  * 4. Neither a slow listener nor an invalid value delays the cache.
- * 5. After a failure, each read throws that error.
+ * 5. A read throws FAILED_PRECONDITION until `synced` has resolved. After a failure, it throws that error.
  *
  * Memory: the decoded keys, twice while the range is read again; 1 MiB of events; for each listener up to
  * `pendingMax` changes plus one for each key.
@@ -120,6 +120,8 @@ export class Informer<T> implements AsyncDisposable {
   /** The trace contexts of the pending events. */
   #traces: RevisionTraces | undefined;
   #revision = 0;
+  /** True once the range has been read. In contrast to the revision, a restore doesn't reset it. */
+  #isSynced = false;
   /**
    * Counts how often the store was restored from a backup. If a read of the range started before a restore,
    * its result is discarded.
@@ -245,9 +247,15 @@ export class Informer<T> implements AsyncDisposable {
 
   readonly #onAbort = (): void => void this.close();
 
-  /** The cache, for reads. Throws if the informer has failed, because the cache is then stale. */
+  /** The cache, for reads. Throws if it is stale after a failure, or not filled yet. */
   get #checkedCache(): InformerCache<T> {
     if (this.#failure !== undefined) throw this.#failure;
+    if (!this.#isSynced)
+      throw new QuorateError(
+        "FAILED_PRECONDITION",
+        "Cannot read the informer: it hasn't listed its range yet. Await informer.synced first",
+        "definite",
+      );
     return this.#cache;
   }
 
@@ -305,6 +313,7 @@ export class Informer<T> implements AsyncDisposable {
     this.#notify(this.#cache.replace(listedEntries, revision));
     this.#watch((revision + 1) as Revision);
     this.#advanceRevision(revision);
+    this.#isSynced = true;
     this.#synced.resolve();
   }
 
