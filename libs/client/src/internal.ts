@@ -12,7 +12,7 @@ export {
 export { discoverClusterNames, type DiscoveryOptions } from "./connection/discover-cluster-names";
 export { identifyFailure } from "./failure";
 export { rangeRequest } from "./kv/requests";
-export { transactionRequest } from "./kv/transaction";
+export { SEND_AS_GIVEN, transactionRequest } from "./kv/transaction";
 export {
   contenderKeys,
   ContenderQueue,

@@ -117,6 +117,8 @@ import type { Transaction } from "./transact/transaction-scope";
 import {
   checkPlan,
   isSerializable,
+  SEND_AS_GIVEN,
+  withQuorumRead,
   keysWrittenBy,
   operation,
   TransactionBuilder,
@@ -505,7 +507,10 @@ export class QuorateClient implements AsyncDisposable {
       sortTarget: sortBy,
     });
     const decode = (payload: Uint8Array): RangeResult =>
-      rangeResult(this.#keySpace.answer(decodeMessage("RangeResponse", etcdserverpb.RangeResponse, payload)));
+      rangeResult(
+        this.#keySpace.answer(decodeMessage("RangeResponse", etcdserverpb.RangeResponse, payload)),
+        request,
+      );
     this.#assertOpen();
     const needsLeader = options.serializable !== true;
     const waitsFor = isSlowRange ? "itself" : needsLeader ? "read index" : "one member";
@@ -1148,12 +1153,15 @@ export class QuorateClient implements AsyncDisposable {
   async #commit(plan: TransactionPlan, options: CallOptions): Promise<TransactionResult> {
     CALLS.commit.check(options);
     checkPlan(plan);
-    const request = transactionRequest(this.#keySpace.plan(withAbsoluteGuards(plan)));
+    const givenPlan = this.#keySpace.plan(withAbsoluteGuards(plan));
+    const sentPlan = SEND_AS_GIVEN in options ? givenPlan : withQuorumRead(givenPlan);
+    const request = transactionRequest(sentPlan);
     const bytes = etcdserverpb.TxnRequest.encode(request).finish();
-    const decode = (payload: Uint8Array): TransactionResult =>
-      transactionResult(
-        this.#keySpace.answer(decodeMessage("TxnResponse", etcdserverpb.TxnResponse, payload)),
-      );
+    const decode = (payload: Uint8Array): TransactionResult => {
+      const response = this.#keySpace.answer(decodeMessage("TxnResponse", etcdserverpb.TxnResponse, payload));
+      if (sentPlan !== givenPlan) response.responses = [];
+      return transactionResult(response, request);
+    };
     if (hasWrites(plan))
       return this.#write(
         { kind: "txn", bytes: this.#withQuotaMarginFlagIfAllowed(bytes) },
@@ -1162,7 +1170,7 @@ export class QuorateClient implements AsyncDisposable {
         decode,
       );
     this.#assertOpen();
-    const needsLeader = !isSerializable(plan);
+    const needsLeader = !isSerializable(sentPlan);
     const waitsFor = needsLeader ? "read index" : "one member";
     return this.#sharedParts.sender.sendBatched(
       { kind: "txn", bytes },

@@ -4,7 +4,7 @@ import type { CallOptions } from "../calls/pending-call";
 import { QuorateError } from "../errors";
 import type { TransactionResult } from "../values/results";
 import type { KeySpace } from "./key-space";
-import { operation, type Condition, type TransactionBuilder, type TransactionPlan } from "./transaction";
+import type { Condition, TransactionBuilder, TransactionPlan } from "./transaction";
 import { option, type Option, type OptionsOf } from "../calls/options";
 
 const GUARD_OPTION: Option<Condition> = {
@@ -84,7 +84,5 @@ export async function checkGuard(
   options: CallOptions,
   client: { txn(): TransactionBuilder<CallOptions, TransactionResult> },
 ): Promise<void> {
-  // The transaction includes a read only because that makes it linearizable.
-  const read = { ...operation.get(guard.message.key!, { countOnly: true }), isOutsideNamespace: true };
-  if (!(await client.txn().if(guard).then(read).commit(options)).succeeded) throw new GuardError(guard);
+  if (!(await client.txn().if(guard).commit(options)).succeeded) throw new GuardError(guard);
 }

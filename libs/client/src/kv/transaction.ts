@@ -137,7 +137,8 @@ export const operation = {
  * Builds a transaction. If all conditions are met, the "then" operations run, otherwise the "else"
  * operations. They take effect together at one revision, or not at all.
  *
- * `commit` runs it: `client.txn().if(compare.missing("k")).then(operation.put("k", "v")).commit()`.
+ * `commit` runs it: `client.txn().if(compare.missing("k")).then(operation.put("k", "v")).commit()`. A
+ * transaction with only conditions is a linearizable read.
  */
 export class TransactionBuilder<Options, Result> {
   readonly #commit: (plan: TransactionPlan, options: Options | undefined) => Promise<Result>;
@@ -238,6 +239,21 @@ export function keysWrittenBy({ success, failure }: etcdserverpb.TxnRequest.$Pro
     ({ requestPut, requestDeleteRange, requestTxn }) =>
       requestPut ?? requestDeleteRange ?? (requestTxn == null ? [] : keysWrittenBy(requestTxn)),
   );
+}
+
+/** An internal option of `commit`, for `etcdctl`: sends the transaction without {@link withQuorumRead}. */
+export const SEND_AS_GIVEN = Symbol("send as given");
+
+/**
+ * Adds a read to a transaction that has only conditions, and returns any other plan as it is. In etcd's
+ * protocol one member checks such a transaction alone, against a state that may be stale. A linearizable read
+ * in either branch prevents that. It reads the key of a condition, so it needs no further permission.
+ */
+export function withQuorumRead(plan: TransactionPlan): TransactionPlan {
+  const [condition] = plan.conditions;
+  if (condition === undefined || plan.then.length + plan.otherwise.length > 0) return plan;
+  const requestRange = { key: condition.message.key ?? null, countOnly: true };
+  return { ...plan, otherwise: [{ message: { requestRange }, writes: false }] };
 }
 
 /** True if one member can answer the transaction by itself, as in etcd. */

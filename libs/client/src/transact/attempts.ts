@@ -11,7 +11,6 @@ import { stepOptions } from "../policy/retries";
 import { mayBeDueToLease, type ExpiringLeases } from "../kv/expiring-leases";
 import type { KeySpace } from "../kv/key-space";
 import type { RangeOptions } from "../kv/requests";
-import { operation } from "../kv/transaction";
 import {
   commitWithKnownOutcome,
   type CommitDependencies,
@@ -23,7 +22,7 @@ import type { KeyQueues, KeyTicket } from "./key-queues";
 import { Reservation, type ReservationKeys } from "./reservation";
 import { SpeculativeRead, InFlightWrite } from "./speculative-read";
 import type { Sharing } from "./shared-commits";
-import { withAbsoluteKey, TransactionScope, type Transaction } from "./transaction-scope";
+import { TransactionScope, type Transaction } from "./transaction-scope";
 
 export interface TransactDependencies extends CommitDependencies {
   /** The root client, which owns the connection and sees the keys of all namespaces. */
@@ -213,11 +212,7 @@ export class TransactionAttempts<T> {
     const speculation = this.#speculation;
     if (speculation === undefined) return true;
     if (!(await this.#confirmSpeculation(scope, speculation))) return false;
-    // Check the conditions in the cluster. The `get` makes this check linearizable.
-    const validation = this.dependencies.client
-      .txn()
-      .if(...scope.plan.conditions)
-      .then(withAbsoluteKey(operation.get(speculation.keyValue.key, { countOnly: true })));
+    const validation = this.dependencies.client.txn().if(...scope.plan.conditions);
     const response = await validation
       .commit({ ...stepOptions(), signal: this.options.signal })
       .catch(() => undefined);

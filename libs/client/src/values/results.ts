@@ -34,10 +34,16 @@ export interface PutResult {
 
 export interface RangeResult {
   readonly header: ResponseHeader;
-  /** The store's revision at the time of the read. To miss no change, watch from the following revision. */
+  /**
+   * The revision whose state was read: the option `revision`, or else the store's revision. To miss no change,
+   * watch from the following revision. `header.revision` is always the store's.
+   */
   readonly revision: number;
   readonly keyValues: readonly KeyValue[];
-  /** The number of keys in the range, including keys beyond the limit. */
+  /**
+   * The number of keys in the range. As in etcd, it includes keys beyond the limit, and keys outside bounds
+   * such as `minModRevision`.
+   */
   readonly count: number;
   /** True if there are more keys than the limit. */
   readonly more: boolean;
@@ -152,9 +158,15 @@ export function putResult(response: etcdserverpb.PutResponse.$Properties): PutRe
   };
 }
 
-export function rangeResult(response: etcdserverpb.RangeResponse.$Properties): RangeResult {
+export function rangeResult(
+  response: etcdserverpb.RangeResponse.$Properties,
+  request?: etcdserverpb.RangeRequest.$Properties | null,
+): RangeResult {
+  const header = responseHeader(response);
+  const requestedRevision = toNumber(request?.revision);
   return {
-    ...headerFields(response),
+    revision: requestedRevision > 0 ? requestedRevision : header.revision,
+    header,
     keyValues: (response.kvs ?? []).map(toKeyValue),
     count: toNumber(response.count),
     more: response.more ?? false,
@@ -169,11 +181,16 @@ export function deleteResult(response: etcdserverpb.DeleteRangeResponse.$Propert
   };
 }
 
-export function transactionResult(response: etcdserverpb.TxnResponse.$Properties): TransactionResult {
+export function transactionResult(
+  response: etcdserverpb.TxnResponse.$Properties,
+  request?: etcdserverpb.TxnRequest.$Properties | null,
+): TransactionResult {
+  const succeeded = response.succeeded ?? false;
+  const operations = succeeded ? request?.success : request?.failure;
   return {
     ...headerFields(response),
-    succeeded: response.succeeded ?? false,
-    results: (response.responses ?? []).map(operationResult),
+    succeeded,
+    results: (response.responses ?? []).map((each, index) => operationResult(each, operations?.[index])),
   };
 }
 
@@ -245,11 +262,15 @@ export function leaseIds(response: etcdserverpb.LeaseLeasesResponse.$Properties)
   return withJson((response.leases ?? []).map(({ ID }) => signedId(ID ?? 0)));
 }
 
-function operationResult(response: etcdserverpb.ResponseOp.$Properties): OperationResult {
+function operationResult(
+  response: etcdserverpb.ResponseOp.$Properties,
+  request: etcdserverpb.RequestOp.$Properties | undefined,
+): OperationResult {
   if (response.responsePut) return { kind: "put", ...putResult(response.responsePut) };
   if (response.responseDeleteRange) return { kind: "delete", ...deleteResult(response.responseDeleteRange) };
-  if (response.responseTxn) return { kind: "txn", ...transactionResult(response.responseTxn) };
-  return { kind: "range", ...rangeResult(response.responseRange ?? {}) };
+  if (response.responseTxn)
+    return { kind: "txn", ...transactionResult(response.responseTxn, request?.requestTxn) };
+  return { kind: "range", ...rangeResult(response.responseRange ?? {}, request?.requestRange) };
 }
 
 /** Decodes a key-value and copies its bytes. */

@@ -1,3 +1,4 @@
+import { SEND_AS_GIVEN } from "@quorate/client/internal";
 import { Option, type Command } from "commander";
 import { usageError } from "../terminal/command-error";
 import { argToBytes } from "../terminal/arg-bytes";
@@ -177,7 +178,7 @@ export function txnCommand(dialect: Dialect, render: typeof renderTransaction = 
               .if(...conditions)
               .then(...then)
               .else(...otherwise)
-              .commit(callOptions);
+              .commit({ ...callOptions, ...(dialect === "etcdctl" && { [SEND_AS_GIVEN]: true }) });
           });
           if (!result.succeeded && dialect === "quorate") process.exitCode = EXIT_CONDITIONS_FAILED;
           return result;
