@@ -226,7 +226,7 @@ const LEASE_RENEWAL_CALL_KIND = { writes: false, needsLeader: true, isUrgent: tr
  * A failed call rejects with a {@link QuorateError}; a wait for a lock may also end with a `ClaimLostError`.
  * Reads are retried until their timeout while the cluster is unavailable. Writes wait for a connection and a
  * leader, but are never retried. The error's `outcome` says whether a failed write may have taken effect. A
- * failed write never takes effect after a later write that has succeeded.
+ * failed write never takes effect after a later write of the same client has succeeded.
  */
 export class QuorateClient implements AsyncDisposable {
   /** Changes the members of the cluster and its leader. See also `members`. */
@@ -647,8 +647,9 @@ export class QuorateClient implements AsyncDisposable {
    * watch from the read's revision plus one.
    *
    * The watch ends when the loop exits, the signal is aborted or the client is closed. It fails with a
-   * {@link WatchCompactedError} if the next event was compacted or the store was restored. It survives all
-   * other failures.
+   * {@link WatchCompactedError} if the next event was compacted or the store was restored. It also fails if
+   * the cluster refuses it for good, as for a missing permission or a future revision, if the broker can't
+   * deliver it, as over a service import, or if the connection gives up. It survives outages and failovers.
    *
    * @param ranges One range, or several that don't overlap. A string means exactly this key.
    */

@@ -129,7 +129,10 @@ export class ClusterMembership {
     );
   }
 
-  /** Changes the peer URLs of a member, which are only shown in lists. */
+  /**
+   * Changes the peer URLs of a member. The other members connect to a `quorate member` at these URLs. For a
+   * separate raft-node they are only shown in lists.
+   */
   async update(
     id: bigint,
     peerUrls: readonly string[],

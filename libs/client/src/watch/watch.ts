@@ -89,8 +89,8 @@ export class WatchCompactedError extends JsonError {
   readonly failure = "compacted";
 
   /**
-   * Set if the store was restored or replaced. Events that the watch has delivered may be undone, and
-   * revisions may have gone back.
+   * Set if the store was restored or replaced. Events that the watch has delivered may be undone. The
+   * revision normally jumps ahead, but it can go back, as after a restore with `--keep-revisions`.
    */
   declare readonly isRestored?: true;
 
