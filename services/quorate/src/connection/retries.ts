@@ -6,7 +6,7 @@ import {
   type KeyRange,
   type QuorateClient,
 } from "@quorate/client";
-import { fetchHomeMemberStatus } from "./unresponsive-members";
+import { fetchHomeMemberStatus, isUnresponsive } from "./unresponsive-members";
 
 /**
  * The timeout for the first attempt at each call of a long-running command, such as an export or an import.
@@ -44,11 +44,17 @@ export async function forEachConcurrently<T>(
 }
 
 /**
- * Throws if the cluster has no quorum, within the command's normal short timeout. Call this before a long job
- * that uses `withRetries`. Otherwise the job's first call would retry for a long time before it fails.
+ * Throws within the command's timeout if the cluster has no quorum. Call this before a job that reads the range
+ * with `withRetries`, which would retry for minutes before it fails. Other errors are left to the job.
+ *
+ * The probe is a linearizable read of the range's first key. So it needs no permission that the job doesn't
+ * need, and the size of the range doesn't matter.
  */
-export async function requireQuorum(client: Pick<QuorateClient, "members">): Promise<void> {
-  await client.members();
+export async function requireQuorum(
+  client: Pick<QuorateClient, "range">,
+  { start }: KeyRange,
+): Promise<void> {
+  await client.range({ start }, { keysOnly: true }).catch(throwIfUnresponsive);
 }
 
 /**
@@ -56,22 +62,11 @@ export async function requireQuorum(client: Pick<QuorateClient, "members">): Pro
  * but would try to connect forever. Other errors are ignored here, because the watch reports them itself.
  */
 export async function requireReachable(client: Pick<QuorateClient, "status" | "inspection">): Promise<void> {
-  await fetchHomeMemberStatus(client).catch(throwIfUnavailable);
+  await fetchHomeMemberStatus(client).catch(throwIfUnresponsive);
 }
 
-/**
- * Throws within the command's timeout if the cluster can't serve a read. Unlike `requireQuorum`, this needs
- * only access to the range. It reads a single key, so the size of the range doesn't matter.
- */
-export async function requireReadable(
-  client: Pick<QuorateClient, "range">,
-  { start }: KeyRange,
-): Promise<void> {
-  await client.range({ start }, { keysOnly: true }).catch(throwIfUnavailable);
-}
-
-function throwIfUnavailable(error: unknown): void {
-  if (error instanceof QuorateError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.code)) throw error;
+function throwIfUnresponsive(error: unknown): void {
+  if (isUnresponsive(error)) throw error;
 }
 
 /** Retries a call after temporary errors, and passes it the timeout to use. The call must be idempotent. */

@@ -31,9 +31,12 @@ export async function fetchHomeMemberStatus(
   try {
     return await client.status();
   } catch (error) {
-    const isUnresponsive =
-      error instanceof QuorateError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.code);
-    if (isUnresponsive && Array.isArray(await findUnresponsiveMembers(client))) return undefined;
+    if (isUnresponsive(error) && Array.isArray(await findUnresponsiveMembers(client))) return undefined;
     throw error;
   }
+}
+
+/** Returns true if a call has failed because the cluster didn't respond, or couldn't serve it for now. */
+export function isUnresponsive(error: unknown): boolean {
+  return error instanceof QuorateError && ["DEADLINE_EXCEEDED", "UNAVAILABLE"].includes(error.code);
 }

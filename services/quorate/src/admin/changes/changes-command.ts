@@ -10,7 +10,7 @@ import {
   type OutputFlags,
 } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
-import { requireReadable } from "../../connection/retries";
+import { requireQuorum } from "../../connection/retries";
 import { addDifferenceOptions, type DifferenceFlags } from "../../output/differences";
 import { renderInChunks, textLines, wantsJson } from "../../output/output-format";
 import { printChunks } from "../../output/print-chunks";
@@ -95,7 +95,7 @@ async function showChanges(
   refuseMissingPath(flags.from);
   const isSnapshot = isSnapshotFile(flags.from);
   await withClient(flags, async (client, { cluster }) => {
-    await requireReadable(client, selection.range);
+    await requireQuorum(client, selection.range);
     const context = { flags, selection, period, client, bar: new ProgressBar(process.stderr) };
     const showNoise = flags.showNoise === true || selection.isAllNoise;
     const report = new ChangeReport({

@@ -60,7 +60,7 @@ export function exportCommand(): Command {
       const revision = parseWholeNumber("--rev", flags.rev);
       await withClient(flags, (client) =>
         exportTo(flags, async (output) => {
-          await requireQuorum(client);
+          await requireQuorum(client, range);
           const users = key === undefined ? await readUsers(client) : undefined;
           if (users !== undefined && lacksPasswords(users))
             printWarning(

@@ -11,7 +11,7 @@ import { describeFileError } from "@quorate/options";
 import { InputFile } from "@quorate/etcd-data";
 import { LeaseRenewer } from "./lease-renewer";
 import { ProgressLine } from "../../terminal/progress-line";
-import { requireQuorum, forEachConcurrently } from "../../connection/retries";
+import { forEachConcurrently } from "../../connection/retries";
 import { acceptStaleOption, type StaleFlags } from "./stale-database";
 import { writeQuotas } from "./write-quotas";
 import { writeUsers } from "./write-users";
@@ -77,7 +77,7 @@ async function importContents(
 ): Promise<void> {
   const target = new ImportTarget(client);
   const { keyCount, leases, users, quotas = [] } = contents;
-  await requireQuorum(client);
+  // This read isn't retried, so the import fails within the command's timeout if the cluster has no quorum.
   const keyCountBefore = await target.initialKeyCount();
   if (keyCountBefore > 0 && flags.intoNonEmpty !== true) {
     throw new CommandError(

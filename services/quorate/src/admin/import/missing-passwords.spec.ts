@@ -26,9 +26,8 @@ async function run(
   const users = new Map(Object.entries(given));
   const result = { stderr: "", isEnabled: command === "export" };
   const client = {
-    members: () => [],
     status: () => ({ clusterId: 1n, revision: 1, storageVersion }),
-    range: () => ({ header: { clusterId: 1n }, revision: 1, count: 0, more: false, keyValues: [] }),
+    range: async () => ({ header: { clusterId: 1n }, revision: 1, count: 0, more: false, keyValues: [] }),
     quotas: { list: () => Promise.resolve([]) },
     auth: {
       status: () => ({ enabled: result.isEnabled }),

@@ -9,7 +9,7 @@ import { isInNamespace, isNamespaceName, parseRegistryKey, REGISTRY_PREFIX } fro
 import { keyRange, type KeyFlags } from "../../client/range-flags";
 import type { OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
-import { requireReadable } from "../../connection/retries";
+import { requireQuorum } from "../../connection/retries";
 import { parseOutputFormat, textLine } from "../../output/output-format";
 import { printChunks } from "../../output/print-chunks";
 import { printWarning } from "../../output/print-warning";
@@ -83,7 +83,7 @@ export async function runUndo(key: Uint8Array | undefined, flags: UndoFlags): Pr
   using snapshot = isSnapshotFile(flags.from) ? await Snapshot.open(flags.from) : undefined;
   const moment = asOfMoment ?? (snapshot && { revision: snapshot.revision });
   await withClient(flags, async (client, { cluster }) => {
-    await requireReadable(client, selection.range);
+    await requireQuorum(client, selection.range);
     const planRequest = moment && {
       range: selection.range,
       namespace: namespace?.name,
