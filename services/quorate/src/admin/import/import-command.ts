@@ -10,6 +10,7 @@ import { ImportTarget } from "./import-target";
 import { describeFileError } from "@quorate/options";
 import { InputFile } from "@quorate/etcd-data";
 import { LeaseRenewer } from "./lease-renewer";
+import { requireMatchingGrants } from "./matching-grants";
 import { ProgressLine } from "../../terminal/progress-line";
 import { forEachConcurrently } from "../../connection/retries";
 import { acceptStaleOption, type StaleFlags } from "./stale-database";
@@ -85,7 +86,10 @@ async function importContents(
         "same name",
     );
   }
-  if (users !== undefined) await requireUsableLogins(client, users, flags.withoutPasswords === true);
+  if (users !== undefined) {
+    await requireUsableLogins(client, users, flags.withoutPasswords === true);
+    await requireMatchingGrants(client, users);
+  }
   await target.checkSizeLimits(contents.keys());
   await using leaseRenewer = new LeaseRenewer(target);
   const progress = new ProgressLine(process.stderr);

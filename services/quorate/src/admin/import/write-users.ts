@@ -49,7 +49,7 @@ export async function writeUsers(
  *
  * @returns An equivalent range, or `undefined` if the range contains no key.
  */
-function toGrantableRange(start: Uint8Array, end: Uint8Array | undefined): KeyRange | undefined {
+export function toGrantableRange(start: Uint8Array, end: Uint8Array | undefined): KeyRange | undefined {
   if (end === undefined) return start.length > 0 ? { start } : undefined;
   const openEndedRange = start.length === 0 ? everyKey() : startingAt(start);
   if (end.length === 0 || Buffer.compare(end, openEndedRange.end!) === 0) return openEndedRange;
