@@ -374,16 +374,18 @@ async function startServers(
     throw error;
   });
 
+  const isStandalone = dependencies.setStatusReportSource === undefined;
   audit?.serve({
     gateway,
     transport,
     subjects,
     registry,
     startThread: loadThread("audit", logger),
+    isStandalone,
   });
 
   // In a member, the raft-node reports the presence and credentials of the whole process.
-  if (dependencies.setStatusReportSource === undefined) {
+  if (isStandalone) {
     const gatewayPresence = {
       kind: "gateway",
       name: options.name,

@@ -55,6 +55,8 @@ export interface AuditedGateway {
   readonly registry: MetricRegistry;
   /** Starts the worker thread that searches the audit log. */
   readonly startThread: () => Worker;
+  /** True if the gateway is a separate service, and not part of a member. */
+  readonly isStandalone: boolean;
 }
 
 /**
@@ -113,7 +115,7 @@ export class GatewayAudit {
   }
 
   /** Starts to serve searches of the audit log, and to record lease expiries. */
-  serve({ gateway, transport, subjects, registry, startThread }: AuditedGateway): void {
+  serve({ gateway, transport, subjects, registry, startThread, isStandalone }: AuditedGateway): void {
     const { directory } = gateway;
     const { name, auditLogSubject } = this.options;
     if (auditLogSubject === "on")
@@ -123,6 +125,7 @@ export class GatewayAudit {
         id: randomBytes(8).toString("hex"),
         gateway: name,
         homeMember: () => (directory.homeMember === undefined ? undefined : hexId(directory.homeMember)),
+        isStandalone,
       },
       transport,
       subjects,

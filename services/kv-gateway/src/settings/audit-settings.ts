@@ -1,5 +1,5 @@
 import { integer, listOf, oneOf, text } from "@quorate/options";
-import { DESCRIBED_OPERATIONS } from "../middleware/audit/described-operations";
+import { AUDITED_OPERATION_NAMES } from "../middleware/audit/described-operations";
 
 /** The smallest file size of the audit log. Smaller files would be rotated all the time. */
 const FILE_BYTES_MIN = 1024 * 1024;
@@ -64,10 +64,7 @@ export function checkAuditSettings({
   readonly auditLogSubject: "on" | "off";
   readonly auditLogWhenBehind: "lose" | "refuse";
 }): string[] {
-  const validNames = new Set([
-    ...REQUEST_KINDS,
-    ...Object.keys(DESCRIBED_OPERATIONS).map((name) => name.split("/")[1]),
-  ]);
+  const validNames = new Set([...REQUEST_KINDS, ...AUDITED_OPERATION_NAMES]);
   const problems = auditLogRequests
     .filter((name) => !validNames.has(name))
     .map((name) => `--audit-log-requests: ${name} is neither a kind of requests nor an operation`);

@@ -1,5 +1,6 @@
 /** What a request did, or tried to do, with a key or a range of keys. */
-export type KeyAction = "compare" | "read" | "put" | "delete" | "watch" | "grant" | "revoke";
+export const KEY_ACTIONS = ["compare", "read", "put", "delete", "watch", "grant", "revoke"] as const;
+export type KeyAction = (typeof KEY_ACTIONS)[number];
 
 /** One key or range of a request. Keys are percent-encoded (see `keyText`). */
 export interface AuditedKey {
@@ -88,4 +89,5 @@ export interface AuditEntry extends AuditedRequest {
  * - `EntriesLost`: entries could not be written. `details` says how many
  * - `LeaseExpired`: the cluster ended a lease that nobody renewed, and deleted its keys
  */
-export type SystemOperation = "AuditStart" | "AuditStop" | "EntriesLost" | "LeaseExpired";
+export const SYSTEM_OPERATIONS = ["AuditStart", "AuditStop", "EntriesLost", "LeaseExpired"] as const;
+export type SystemOperation = (typeof SYSTEM_OPERATIONS)[number];

@@ -21,6 +21,8 @@ export type AuditMessage =
       readonly gateway: string;
       readonly member: string | undefined;
       readonly members: readonly string[];
+      /** True if the gateway is a separate service. Gateways of 0.4.0 don't send this. */
+      readonly isStandalone?: boolean;
     }
   | { readonly kind: "lines"; readonly from: string; readonly lines: readonly string[] }
   /**
@@ -40,6 +42,8 @@ export interface AuditServerOptions {
    * reports).
    */
   readonly homeMember: () => string | undefined;
+  /** True if the gateway is a separate service, and not part of a member. */
+  readonly isStandalone: boolean;
 }
 
 /** The maximum total length of the audit lines in one message, in characters. A longer line is sent alone. */
@@ -72,12 +76,12 @@ export class AuditServer {
 
   #search({ payload, reply }: InboundMessage): void {
     if (reply === undefined) return;
-    const { id: from, gateway, homeMember } = this.options;
+    const { id: from, gateway, homeMember, isStandalone } = this.options;
     const send = (message: AuditMessage): void =>
       void guardTelemetry("auditing", () => this.transport.publish(reply, utf8(JSON.stringify(message))));
     const query = parseQuery(payload);
     if (query === undefined) return send({ kind: "failed", from, reason: "the question can't be read" });
-    send({ kind: "searching", from, gateway, member: homeMember(), members: this.members() });
+    send({ kind: "searching", from, gateway, member: homeMember(), members: this.members(), isStandalone });
     this.searches.run(query, (response) => {
       if (typeof response === "string") return send({ kind: "failed", from, reason: response });
       const { lines, isCut } = response;

@@ -44,7 +44,13 @@ import {
   quotaDefinitionFromWire,
   keyRangeFromWire,
 } from "@quorate/wire";
-import type { AuditedKey, AuditedRequest, KeyAction } from "./audit-entry";
+import {
+  KEY_ACTIONS,
+  SYSTEM_OPERATIONS,
+  type AuditedKey,
+  type AuditedRequest,
+  type KeyAction,
+} from "./audit-entry";
 import { formatAuditedKey } from "./key-text";
 
 /**
@@ -273,6 +279,16 @@ export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> 
     }),
   },
 };
+
+/** The names under which the audit log records requests, such as `DeleteRange`. */
+export const AUDITED_OPERATION_NAMES = Object.keys(DESCRIBED_OPERATIONS).map((name) => name.split("/")[1]!);
+
+/** Returns true if a search of the audit log for this operation or action on a key can find entries. */
+export function isSearchableOperation(name: string): boolean {
+  return [...AUDITED_OPERATION_NAMES, ...SYSTEM_OPERATIONS, ...KEY_ACTIONS].some(
+    (knownName) => knownName.toLowerCase() === name.toLowerCase(),
+  );
+}
 
 function extractLoggedFields(
   fieldByDetailName: NonNullable<Operation["logs"]>,

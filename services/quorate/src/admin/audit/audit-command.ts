@@ -1,10 +1,10 @@
 import { resolve } from "node:path";
 import { keyText } from "@quorate/inspection";
-import type { AuditQuery } from "@quorate/kv-gateway";
+import { isSearchableOperation, type AuditQuery } from "@quorate/kv-gateway";
 import { Command, Option } from "commander";
 import { BrokerConnection } from "../backup/broker-connection";
 import { argToBytes } from "../../terminal/arg-bytes";
-import { usageError } from "../../terminal/command-error";
+import { CommandError, usageError } from "../../terminal/command-error";
 import { addBrokerOptions, type OutputFlags } from "../../connection/cluster-command";
 import { entryLine } from "./audit-output";
 import { type AuditSource, fileSource } from "./sources";
@@ -59,6 +59,7 @@ export function auditCommand(): Command {
       const {
         entries,
         grants: grantsByLeaseId,
+        gaps,
         warnings,
       } = await withAuditSource(flags, (source) => findEntries(query, source));
       const isJson = flags.json === true || flags.writeOut === "json";
@@ -66,8 +67,10 @@ export function auditCommand(): Command {
         isJson ? JSON.stringify(entry) : entryLine(entry, grantsByLeaseId),
       );
       for (const line of lines) process.stdout.write(textLine(line));
-      if (entries.length === 0 && !isJson) process.stderr.write("No entry fits.\n");
+      if (entries.length === 0 && gaps.length === 0 && !isJson) process.stderr.write("No entry fits.\n");
       for (const warning of new Set(warnings)) process.stderr.write(textLine(`warning: ${warning}.`));
+      if (gaps.length > 0)
+        throw new CommandError(`The result is incomplete: ${[...new Set(gaps)].join("; ")}.`);
     });
 }
 
@@ -94,6 +97,10 @@ function toQuery(
   { key, prefix, user, operation, denied, since, limit }: AuditFlags,
   now: number,
 ): AuditQuery {
+  if (operation !== undefined && !isSearchableOperation(operation))
+    throw usageError(
+      `--operation "${operation}" is neither an operation, such as DeleteRange, nor an action on a key, such as delete or put.`,
+    );
   return {
     ...(key !== undefined && { key: keyText(key) }),
     ...(prefix !== undefined && { prefix: keyText(prefix) }),

@@ -17,17 +17,25 @@ describe("a search at all gateways", () => {
   let time: VirtualTime;
   let network: MemoryNetwork;
   let command: Transport;
+  let announcement: object;
 
   beforeEach(() => {
     time = new VirtualTime();
     network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
     command = network.connect("command");
+    announcement = {};
   });
 
   /** Adds a gateway that answers each search with these messages. */
   function gateway(member: string, members: readonly string[], ...messages: readonly Sent[]): void {
     const transport = network.connect(member);
-    const searching: Sent = { kind: "searching", gateway: `gateway of ${member}`, member, members };
+    const searching: Sent = {
+      kind: "searching",
+      gateway: `gateway of ${member}`,
+      member,
+      members,
+      ...announcement,
+    };
     transport.subscribe(subjects.auditSearch, ({ payload, reply }) => {
       expect(JSON.parse(decodeUtf8(payload))).toEqual({ key: "a", limit: 5 });
       for (const message of [searching, ...messages])
@@ -54,8 +62,8 @@ describe("a search at all gateways", () => {
   it("ends as soon as the gateways of all members have answered", async () => {
     gateway("a", ["a", "b"], lines, done);
     gateway("b", ["a", "b"], lines, done);
-    const { entries, warnings } = await search();
-    expect([entries.length, warnings]).toEqual([2, []]);
+    const { entries, gaps, warnings } = await search();
+    expect([entries.length, gaps, warnings]).toEqual([2, [], []]);
     expect(time.now()).toBeLessThan(1000);
   });
 
@@ -65,13 +73,39 @@ describe("a search at all gateways", () => {
     gateway("b", members, { kind: "failed", reason: "no such file" });
     gateway("c", members, lines, { ...done, isCut: true });
     gateway("d", members);
-    expect([...(await search()).warnings].sort()).toEqual([
+    const { gaps, cutTimes } = await search();
+    expect(cutTimes).toEqual(["2026"]);
+    expect(gaps.toSorted()).toEqual([
       "entries of gateway of a were lost on the way",
       "gateway of b can't search its audit log: no such file",
-      "gateway of c has older entries that fit, too",
       "gateway of d did not finish its search",
       "member e did not answer: it is down, or writes no audit log",
     ]);
+  });
+
+  it.each([
+    ["with a home member", { isStandalone: true }],
+    ["of 0.4.0 without a home member", { member: undefined }],
+  ])("waits for more gateways after a standalone one %s has finished", async (_title, fields) => {
+    announcement = fields;
+    gateway("a", ["a"], lines, done);
+    const slow = network.connect("slow");
+    slow.subscribe(subjects.auditSearch, ({ reply }) =>
+      time.setTimer(500, () => {
+        for (const message of [{ kind: "searching", gateway: "slow", members: ["a"] }, lines, done])
+          slow.publish(reply!, utf8(JSON.stringify({ ...message, from: "slow" })));
+      }),
+    );
+    expect((await search()).entries).toHaveLength(2);
+  });
+
+  it("only warns of a member without a standalone gateway, because it may have none", async () => {
+    announcement = { isStandalone: true };
+    gateway("a", ["a", "b"], lines, done);
+    expect(await search()).toMatchObject({
+      gaps: [],
+      warnings: [expect.stringContaining("no gateway of member b")],
+    });
   });
 
   it("fails if no gateway has an audit log", async () => {

@@ -3,7 +3,7 @@ import { parseAuditEntry, type AuditEntry, type AuditMessage, type AuditQuery } 
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { CommandError } from "../../terminal/command-error";
-import type { AuditSource, FoundEntries } from "./sources";
+import { oldestTimeOf, type AuditSource, type FoundEntries } from "./sources";
 
 export interface GatewaySourceDependencies {
   readonly transport: Transport;
@@ -30,8 +30,10 @@ export function gatewaySource(dependencies: GatewaySourceDependencies): AuditSou
 interface SearchingGateway {
   /** The name of the gateway. */
   readonly gateway: string;
-  /** The name of the member that the gateway is part of. `undefined` for a standalone gateway. */
+  /** The id of the gateway's home member. A standalone gateway may have none. */
   readonly member: string | undefined;
+  readonly isStandalone: boolean;
+  readonly entries: AuditEntry[];
   receivedLines: number;
   isDone: boolean;
 }
@@ -44,8 +46,9 @@ class GatewaySearch {
   readonly #searchingGateways = new Map<string, SearchingGateway>();
   /** All members that any responding gateway knows of. */
   readonly #knownMembers = new Set<string>();
-  readonly #entries: AuditEntry[] = [];
+  readonly #gaps: string[] = [];
   readonly #warnings: string[] = [];
+  readonly #cutTimes: string[] = [];
   readonly #resultResolvers = Promise.withResolvers<FoundEntries>();
   readonly #clock: Clock;
   /** True once the search has stopped waiting for more gateways to announce that they are searching. */
@@ -72,10 +75,18 @@ class GatewaySearch {
   #receive(message: AuditMessage): void {
     const { from } = message;
     if (message.kind === "searching") {
-      const { gateway, member, members } = message;
-      this.#searchingGateways.set(from, { gateway, member, receivedLines: 0, isDone: false });
+      const { gateway, member, members, isStandalone = member === undefined } = message;
+      this.#searchingGateways.set(from, {
+        gateway,
+        member,
+        isStandalone,
+        entries: [],
+        receivedLines: 0,
+        isDone: false,
+      });
       for (const name of members) this.#knownMembers.add(name);
-      if (!this.#hasAnnouncePhaseEnded && this.#unresponsiveMembers.length === 0) this.#endAnnouncePhase();
+      const haveAllAnnounced = !this.#hasStandaloneGateway && this.#unresponsiveMembers.length === 0;
+      if (!this.#hasAnnouncePhaseEnded && haveAllAnnounced) this.#endAnnouncePhase();
       return;
     }
     const responder = this.#searchingGateways.get(from);
@@ -85,25 +96,30 @@ class GatewaySearch {
       case "lines":
         responder.receivedLines += message.lines.length;
         return pushAll(
-          this.#entries,
+          responder.entries,
           message.lines.flatMap((line) => parseAuditEntry(line) ?? []),
         );
       case "done":
         if (responder.receivedLines < message.sent)
-          this.#warnings.push(`entries of ${gateway} were lost on the way`);
-        if (message.isCut) this.#warnings.push(`${gateway} has older entries that fit, too`);
+          this.#gaps.push(`entries of ${gateway} were lost on the way`);
+        if (message.isCut) pushAll(this.#cutTimes, oldestTimeOf(responder.entries));
         break;
       case "failed":
-        this.#warnings.push(`${gateway} can't search its audit log: ${message.reason}`);
+        this.#gaps.push(`${gateway} can't search its audit log: ${message.reason}`);
         break;
     }
     responder.isDone = true;
     this.#endIfComplete();
   }
 
+  /** If true, the member list doesn't tell how many gateways there are: a member may have several, or none. */
+  get #hasStandaloneGateway(): boolean {
+    return this.#searchingGateways.values().some(({ isStandalone }) => isStandalone);
+  }
+
   /**
-   * The members whose gateway has not responded. The list is empty if a standalone gateway has responded,
-   * because the responses then don't show which members are missing.
+   * The members whose gateway has not responded. The list is empty if a gateway without a home member
+   * has responded, because the responses then don't show which members are missing.
    */
   get #unresponsiveMembers(): readonly string[] {
     const responders = [...this.#searchingGateways.values()];
@@ -120,8 +136,13 @@ class GatewaySearch {
       const reason = "No gateway with an audit log answers. Members write one with --audit-log FILE.";
       return this.#resultResolvers.reject(new CommandError(reason));
     }
-    for (const member of this.#unresponsiveMembers)
-      this.#warnings.push(`member ${member} did not answer: it is down, or writes no audit log`);
+    for (const member of this.#unresponsiveMembers) {
+      if (this.#hasStandaloneGateway)
+        this.#warnings.push(
+          `no gateway of member ${member} answered: it has none, or that is down or writes no audit log`,
+        );
+      else this.#gaps.push(`member ${member} did not answer: it is down, or writes no audit log`);
+    }
     this.#timeoutTimer = this.#clock.setTimer(SEARCH_TIMEOUT_MS, () => this.#onSearchTimeout());
     this.#endIfComplete();
   }
@@ -130,12 +151,17 @@ class GatewaySearch {
     if (!this.#hasAnnouncePhaseEnded || [...this.#searchingGateways.values()].some(({ isDone }) => !isDone))
       return;
     this.#timeoutTimer.cancel();
-    this.#resultResolvers.resolve({ entries: this.#entries, warnings: this.#warnings });
+    this.#resultResolvers.resolve({
+      entries: [...this.#searchingGateways.values()].flatMap(({ entries }) => entries),
+      gaps: this.#gaps,
+      warnings: this.#warnings,
+      cutTimes: this.#cutTimes,
+    });
   }
 
   #onSearchTimeout(): void {
     for (const responder of this.#searchingGateways.values()) {
-      if (!responder.isDone) this.#warnings.push(`${responder.gateway} did not finish its search`);
+      if (!responder.isDone) this.#gaps.push(`${responder.gateway} did not finish its search`);
       responder.isDone = true;
     }
     this.#endIfComplete();
