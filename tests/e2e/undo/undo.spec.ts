@@ -127,6 +127,48 @@ describe("an undo", () => {
     expect(await valueOf("app/password")).toBe("first");
   });
 
+  it("refuses a plan once the history no longer shows what was deleted after it", async () => {
+    const revision = await put("stale/binding", "granted");
+    await backUp(own, "stale");
+    await client.compact({ revision: await put("stale/binding", "edited") });
+    const asOf = ["--prefix", "stale/", "--as-of", `${revision}`, "--from", join(directory, "stale")];
+    const plan = planIn(await undelete(...asOf));
+    await remove("stale/binding");
+    await client.compact({ revision: await put("other", "value") });
+    expect(await undelete(...asOf, "--yes", "--plan", plan)).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringContaining("That plan is too old") as string,
+    });
+    expect(await valueOf("stale/binding")).toBe("missing");
+  });
+
+  it("writes nothing into a namespace that Kubernetes is deleting, but can stop that deletion", async () => {
+    const [namespace, settings] = ["/registry/namespaces/stuck", "/registry/configmaps/stuck/settings"];
+    const object = (metadata: object = {}): string =>
+      JSON.stringify({ apiVersion: "v1", kind: "Any", metadata });
+    await put(namespace, object());
+    const asOf = ["--as-of", `${await put(settings, object())}`, "--yes"];
+    const marked = `${await put(namespace, object({ deletionTimestamp: "2026-01-01T00:00:00Z" }))}`;
+    await remove(settings);
+    const wholeNamespace = ["--kubernetes-namespace", "stuck", ...asOf];
+    for (const words of [wholeNamespace, [settings, ...asOf], [settings, "--yes"]])
+      expect(await undelete(...words)).toMatchObject({
+        exitCode: 1,
+        stderr: expect.stringContaining(`Kubernetes is still deleting ${namespace},`) as string,
+      });
+    expect(await valueOf(settings)).toBe("missing");
+
+    for (const words of [[namespace, ...asOf], wholeNamespace])
+      expect(await undelete(...words)).toMatchObject({ exitCode: 0 });
+    expect([await valueOf(namespace), await valueOf(settings)]).toEqual([object(), object()]);
+
+    for (const key of [namespace, settings]) await remove(key);
+    expect(await undelete(...wholeNamespace.with(3, marked))).toMatchObject({
+      exitCode: 1,
+      stdout: `skip-orphan ${settings}\nskip-harmful ${namespace}\n`,
+    });
+  }, 60_000);
+
   it("takes an age for the same instant when its plan is carried out", async () => {
     await put("aged", "right");
     const time = Date.parse(await distinctTime());

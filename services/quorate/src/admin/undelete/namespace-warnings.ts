@@ -1,5 +1,4 @@
 import type { QuorateClient } from "@quorate/client";
-import { kubernetesObjectOf } from "./kubernetes-objects";
 import { isWrite, type UndoStep } from "./undo-step";
 
 export interface KubernetesNamespace {
@@ -13,7 +12,7 @@ export interface KubernetesNamespace {
  * bring back, and what may make it fail.
  */
 export async function namespaceWarnings(
-  { prefix, name }: KubernetesNamespace,
+  { prefix }: KubernetesNamespace,
   steps: readonly UndoStep[],
   client: Pick<QuorateClient, "get">,
 ): Promise<string[]> {
@@ -36,10 +35,5 @@ export async function namespaceWarnings(
         `There is no definition of ${crdName}. If that is a custom resource, put the key ${key} back first.`,
       );
   }
-  const liveNamespace = await client.get(`${prefix}namespaces/${name}`);
-  if (liveNamespace !== undefined && kubernetesObjectOf(liveNamespace, prefix)?.isBeingDeleted === true)
-    warnings.push(
-      `Kubernetes is still deleting ${name}, and may delete what comes back. Wait until the namespace is gone, and plan again.`,
-    );
   return warnings;
 }

@@ -70,13 +70,18 @@ export function missingNamespaces(steps: readonly UndoStep[]): Set<string | unde
 
 /**
  * Returns the undo steps, adjusted for Kubernetes ownership. An object that a controller recreates by itself
- * gets the action "managed". An object whose owner would be missing gets the action "orphan". Both actions
+ * gets the action "managed". An object whose owner or namespace would be missing gets the action "orphan". Both actions
  * skip the object.
  */
 export function withOwnership(steps: readonly UndoStep[], otherOwners: OtherOwners): UndoStep[] {
   const objectSteps = steps.filter(({ object }) => object !== undefined);
   const findOwnerStep = ownerFinder(objectSteps);
   const missingNamespaceNames = missingNamespaces(objectSteps);
+  const skippedNamespaceNames = new Set<string | undefined>(
+    objectSteps
+      .filter(({ action, live, object }) => action === "harmful" && !live && object!.path === "namespaces")
+      .map(({ object }) => object!.name),
+  );
   const skipActions = new Map<UndoStep, UndoAction>();
   const willBeWritten = (step: UndoStep): boolean => isWrite(step) && !skipActions.has(step);
   const staysDeleted = (step: UndoStep): boolean =>
@@ -113,6 +118,7 @@ export function withOwnership(steps: readonly UndoStep[], otherOwners: OtherOwne
     );
   };
   const isOrphan = ({ action, object, liveObject }: UndoStep): boolean => {
+    if (action === "create" && skippedNamespaceNames.has(object!.namespace)) return true;
     const ownerExistence = object!.owners.map((owner) => ownerWillExist(owner, object!));
     if (action === "create")
       return ownerExistence.length > 0 && ownerExistence.every((doesExist) => doesExist === false);
@@ -131,7 +137,8 @@ export function withOwnership(steps: readonly UndoStep[], otherOwners: OtherOwne
     previousSkipCount = skipActions.size;
     const mayLackOwner = objectSteps.some((step) => staysDeleted(step) && mayBeOwner(step));
     for (const step of objectSteps) {
-      if (skipActions.has(step) || !(isWrite(step) || step.action === "rerun")) continue;
+      if (skipActions.has(step) || !(isWrite(step) || step.action === "rerun" || step.action === "harmful"))
+        continue;
       const mayOrphanLiveObject =
         mayLackOwner && step.object!.isEncrypted && step.live && step.isForced !== true;
       if (isLeftToController(step)) skipActions.set(step, "managed");

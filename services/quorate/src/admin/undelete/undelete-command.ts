@@ -23,7 +23,7 @@ export function undeleteCommand(): Command {
     .option("--plan <name>", "with --as-of: leave the keys alone that have changed since this plan was shown")
     .option(
       "--replace <prefix>",
-      "with --as-of: also overwrite the Kubernetes objects under this prefix that the plan leaves alone, as those that were created anew; may be repeated",
+      "with --as-of: also write the Kubernetes objects under this prefix that the plan leaves alone, as those that were created anew; may be repeated",
       appendFlagValue,
     )
     .option(

@@ -46,11 +46,11 @@ const SKIP_TEXTS: Readonly<Partial<Record<UndoAction, string>>> = {
     "left alone, because they were created anew, and are other objects now. " +
     "--replace PREFIX overwrites them, but Kubernetes then deletes what belongs to the new ones, such as the volume of a claim.",
   orphan:
-    "left alone, because an owner is gone, so Kubernetes would delete them. " +
+    "left alone, because an owner or their namespace is gone, so Kubernetes would delete them. " +
     "An encrypted object hides its owner, so there this is a precaution, which --replace PREFIX overrides.",
   harmful:
-    "left alone, because the old value would delete a live object, part a volume and its claim, or rewind a status that can't be read. " +
-    "--replace PREFIX overrides this.",
+    "left alone, because the old value has a deletionTimestamp, would part a volume and its claim, or would rewind a status that can't be read. " +
+    "To undo a deletion, give --as-of a time before it began. --replace PREFIX writes the old value in any case.",
   leased: "can't come back: the lease has expired, or the key is a place in a lock.",
   changed: "changed after the plan, and won't be written.",
 };
@@ -146,8 +146,8 @@ function compareLiveWithPast(
   { action, past, live, object }: UndoStep,
   { showSecrets }: PlanView,
 ): Comparison | undefined {
-  if (!["overwrite", "uncertain", "harmful"].includes(action)) return undefined;
-  return compareValues(past.keyText, live!.value, past.value, { showSecrets, prefix: object?.prefix });
+  if (live === undefined || !["overwrite", "uncertain", "harmful"].includes(action)) return undefined;
+  return compareValues(past.keyText, live.value, past.value, { showSecrets, prefix: object?.prefix });
 }
 
 function valueText({ past, object }: UndoStep, { showSecrets }: PlanView): string {
@@ -190,14 +190,7 @@ function differencesJsonOf(step: UndoStep, view: PlanView): JsonObject {
 }
 
 export function planSummaryLines(plan: DetailedUndoPlan, { source }: PastKeys, { name }: PlanView): string[] {
-  const {
-    pastRevision,
-    isRevisionInexact,
-    steps,
-    unchangedKeyCount,
-    newerKeyCount,
-    areLaterDeletionsUnknown,
-  } = plan;
+  const { pastRevision, isRevisionInexact, steps, unchangedKeyCount, newerKeyCount } = plan;
   const stepsWith = (action: UndoAction): UndoStep[] => steps.filter((step) => step.action === action);
   const summaryLine = (matchingSteps: readonly UndoStep[], text: string): string[] =>
     matchingSteps.length === 0
@@ -248,9 +241,6 @@ export function planSummaryLines(plan: DetailedUndoPlan, { source }: PastKeys, {
       isRevisionInexact ? createSteps : [],
       `to create may have been changed or deleted between revision ${pastRevision} and then, because that time is not known exactly.`,
     ),
-    ...(areLaterDeletionsUnknown && createSteps.length > 0
-      ? ["The history was compacted after the plan, so keys that were deleted since then come back too."]
-      : []),
     ...(newerKeyCount > 0 ? [`${keyCountText(newerKeyCount)} didn't exist then, and won't be deleted.`] : []),
   ];
 }

@@ -264,6 +264,35 @@ describe("an undo rewinds no work:", () => {
   });
 });
 
+describe("a missing object whose old value is marked for deletion", () => {
+  const MARKED = { metadata: { deletionTimestamp: "now" } };
+
+  it("comes back only with --replace, or in the undo of the last deletion", () => {
+    const claim = stored("persistentvolumeclaims/shop/data", MARKED);
+    const requests = [{}, { replaced: ["/registry/persistentvolumeclaims/"] }, { onlyMissing: true }];
+    expect(requests.flatMap((request) => actionsOf([claim], [], request))).toEqual([
+      "harmful",
+      "create",
+      "create",
+    ]);
+  });
+
+  it("keeps the objects in it away, if it is a namespace", () => {
+    const objects = [
+      stored("namespaces/shop", MARKED),
+      stored("configmaps/shop/a"),
+      stored("configmaps/other/a"),
+    ];
+    expect(actionsOf(objects)).toEqual(["harmful", "orphan", "create"]);
+  });
+
+  it("is no failure, if its controller replaces it", () => {
+    expect(actionsOf([stored("pods/shop/web-1-a", { owner: "ReplicaSet/web-1", ...MARKED })])).toEqual([
+      "managed",
+    ]);
+  });
+});
+
 describe("--yes alone is not enough", () => {
   it("for three links of ownership in a namespace that exists", () => {
     expect([DATABASE, DATABASE.slice(0, 2), [NAMESPACE, ...DATABASE]].map((past) => hazardsOf(past))).toEqual(

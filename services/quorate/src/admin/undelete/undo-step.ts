@@ -17,8 +17,8 @@ import { differOnlyInStatus, withLiveStatus } from "./live-status";
  * - "managed": a Kubernetes controller wrote the object, so it isn't part of the user's mistake;
  * - "rerun": Kubernetes would run the Job, CronJob or Pod again;
  * - "anew": the key was recreated, and holds a different Kubernetes object now;
- * - "orphan": the object's owner isn't restored;
- * - "harmful": the old value would get an existing object deleted, unbind a volume from its claim, or rewind
+ * - "orphan": the object's owner or namespace isn't restored;
+ * - "harmful": the old value would get the object deleted, unbind a volume from its claim, or rewind
  *   a status.
  */
 export type UndoAction =
@@ -72,7 +72,7 @@ export interface UndoRequest {
   /** The Kubernetes API server's key prefix, if the user has given `--kubernetes-namespace`. */
   readonly kubernetesPrefix: string | undefined;
   /**
-   * The key prefixes given with `--replace`. Kubernetes objects under them are overwritten even if the undo
+   * The key prefixes given with `--replace`. Kubernetes objects under them are written even if the undo
    * would otherwise skip them.
    */
   readonly replaced: readonly string[];
@@ -165,7 +165,7 @@ export function planUndoStep(versions: KeyVersions, request: UndoRequest): UndoS
     return { ...baseStep, action: "create", writtenAtRevision };
 
   const liveObject = object && kubernetesObjectOf(live, object.prefix);
-  const isSelectedForReplace = request.replaced.some((keyPrefix) => past.keyText.startsWith(keyPrefix));
+  const isSelectedForReplace = isUnderAny(request.replaced, past);
   const stepWithAction = (action: UndoAction): UndoStep => ({
     ...baseStep,
     action,
@@ -200,7 +200,15 @@ function actionForMissingKey(
   // A lock key is restored only if the user undoes its deletion, and not with `--as-of`. The lock holder or
   // waiter then still has its lease, and gets its position in the lock's queue back.
   if (isLockKey(past) && !request.onlyMissing) return "leased";
+  // Kubernetes would finalize the object again. The undo of the last deletion only warns of this, because it
+  // has no other value to offer, and no `--replace`.
+  if (object?.isBeingDeleted === true && !request.onlyMissing && !isUnderAny(request.replaced, past))
+    return "harmful";
   return wouldRerun(past, object, request) ? "rerun" : "create";
+}
+
+function isUnderAny(keyPrefixes: readonly string[], { keyText }: KeyValue): boolean {
+  return keyPrefixes.some((keyPrefix) => keyText.startsWith(keyPrefix));
 }
 
 /**
@@ -212,7 +220,7 @@ function wouldRerun(
   object: KubernetesObject | undefined,
   { rerun, time }: UndoRequest,
 ): boolean {
-  if (object === undefined || rerun.some((keyPrefix) => past.keyText.startsWith(keyPrefix))) return false;
+  if (object === undefined || isUnderAny(rerun, past)) return false;
   return object.path === "cronjobs" ? mayRepeatRun(past.value, time) : object.isUnfinished;
 }
 

@@ -33,6 +33,7 @@ import { checkRestoredObjects } from "./result-check";
 import { isSnapshotFile, Snapshot } from "../past/snapshot";
 import { requireOwnSnapshot } from "../past/snapshot-origin";
 import { revertUndoCommand } from "./revert-undo";
+import { requireNoTerminatingNamespace } from "./terminating-namespaces";
 import { renderDifferences, renderUndoPlan, planSummaryLines } from "./undo-output";
 import { confirmationsOf, isNotRestored, unconfirmedHazards } from "./undo-plan";
 import { isWrite, keyCountText, listKeyNames, type UndoStep } from "./undo-step";
@@ -118,6 +119,8 @@ export async function runUndo(key: Uint8Array | undefined, flags: UndoFlags): Pr
     const warnings = namespace ? await namespaceWarnings(namespace, plan.steps, client) : [];
     for (const line of [...pastKeys.warnings, ...planSummaryLines(plan, pastKeys, viewOptions), ...warnings])
       printToStderr(line);
+    requireKnownDeletions(plan);
+    await requireNoTerminatingNamespace(plan.steps, client);
     if (flags.yes === true) await carryOutAndCheck(plan, pastKeys, nameOfPlan, flags, client);
     else printNextSteps(plan, pastKeys, nameOfPlan, flags);
   });
@@ -189,6 +192,19 @@ function requireArgumentsMatch(
     throw new CommandError(
       `No key of this undo begins with ${unmatchedPrefixes[0]}. Nothing was changed. Check --replace and --rerun.`,
     );
+}
+
+/**
+ * `--plan` promises to leave keys alone that were deleted after the plan was made.
+ *
+ * @throws {CommandError} The plan creates keys, and the history no longer shows all such deletions.
+ */
+function requireKnownDeletions({ steps, areLaterDeletionsUnknown }: DetailedUndoPlan): void {
+  if (areLaterDeletionsUnknown && steps.some(({ action }) => action === "create"))
+    throw new CommandError([
+      "That plan is too old: the history no longer shows which keys were deleted after it, so these would come back too.",
+      "Nothing was changed. For a new plan, run the command without --plan and --yes.",
+    ]);
 }
 
 /** Ends a dry run by printing the flags that carry the plan out. */

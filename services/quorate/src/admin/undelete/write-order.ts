@@ -161,9 +161,8 @@ export function planWriteOrder(steps: readonly UndoStep[]): WriteOrder {
  */
 function familySortRank(family: readonly UndoStep[]): number {
   const resourcePaths = family.map(({ object }) => object!.path);
-  // Namespaces and service accounts are written first. If Kubernetes is deleting the namespace, restoring its
-  // key removes the `deletionTimestamp`. A service account must precede its tokens, because Kubernetes
-  // deletes a token whose service account is missing.
+  // Namespaces and service accounts are written first. A service account must precede its tokens, because
+  // Kubernetes deletes a token whose service account is missing.
   if (resourcePaths.includes("namespaces") || resourcePaths.includes("serviceaccounts")) return 0;
   if (resourcePaths.every((path) => PASSIVE_RESOURCES.includes(path))) return 1;
   return resourcePaths.includes("persistentvolumeclaims") ? 2 : 3;
