@@ -201,6 +201,8 @@ interface SharedParts {
   readonly contention: Contention;
   /** Provides the leases that are shared by keys with the same TTL. */
   readonly expiring: ExpiringLeases;
+  /** The same for the transactions of queue workers. These leases are granted even if the store is full. */
+  readonly expiringInMargin: ExpiringLeases;
   readonly policy: CallPolicy;
   /** The cluster id and revision that the client has last seen. Watches use them to detect a restore. */
   readonly knownStore: KnownStore;
@@ -1060,7 +1062,7 @@ export class QuorateClient implements AsyncDisposable {
       mustBeOpen: () => this.#assertOpen(),
       keys: this.#keySpace,
       keySpace: this.#keySpace,
-      expiring: this.#sharedParts.expiring,
+      expiring: this.#sharedParts[this.#quotaMarginOwner === undefined ? "expiring" : "expiringInMargin"],
       markers: this.#sharedParts.markers,
       watchKey: (key, options) => this.#root.watch(exactly(key), options),
       keyQueues: this.#sharedParts.keyQueues,
@@ -1260,6 +1262,13 @@ export class QuorateClient implements AsyncDisposable {
       this.#clock,
     );
     const knownStore = new KnownStore(() => this.#readRevision());
+    const newExpiringLeases = (client: () => QuorateClient): ExpiringLeases =>
+      new ExpiringLeases(
+        (ttlSeconds, id) => client().grantLease(ttlSeconds, { id }),
+        this.#randomId,
+        this.#clock,
+        this.#timeoutMs,
+      );
     return {
       login,
       spans,
@@ -1274,12 +1283,8 @@ export class QuorateClient implements AsyncDisposable {
       ),
       keyQueues: new KeyQueues(this.#scheduler),
       contention: new Contention(this.#clock),
-      expiring: new ExpiringLeases(
-        (ttlSeconds, id) => this.grantLease(ttlSeconds, { id }),
-        this.#randomId,
-        this.#clock,
-        this.#timeoutMs,
-      ),
+      expiring: newExpiringLeases(() => this),
+      expiringInMargin: newExpiringLeases(() => this.#withQuotaMargin()),
       startingWatches: new StartingWatches(this.#clock, () => this.#readRevision()),
     };
   }

@@ -6,6 +6,7 @@ import {
   encodeBatchResponse,
   etcdserverpb,
   decodeOfferRequest,
+  hasQuotaMarginFlag,
   signedId,
   type BatchCallResult,
   type BatchCall,
@@ -58,6 +59,8 @@ export class MemoryCluster {
    * quota.
    */
   isFull = false;
+  /** Whether only the workers of a queue get leases, as in a store that has reached its quota. */
+  grantsOnlyInMargin = false;
   /** Larger writes are refused. */
   requestBytesMax = Infinity;
   /** If false, a request for job offers is served as an ordinary range, as by a member of 0.4.0. */
@@ -213,12 +216,11 @@ export class MemoryCluster {
   #serve(method: string, respond: (payload: Uint8Array) => Uint8Array | undefined): void {
     const { transport, subjects } = this.dependencies;
     transport.subscribe(subjects.api("lease", method), ({ payload, reply }) => {
-      const bytes = respond(copyBytes(payload));
+      const lacksSpace = method === "grant" && this.grantsOnlyInMargin && !hasQuotaMarginFlag(payload);
+      const bytes = lacksSpace ? undefined : respond(copyBytes(payload));
       if (bytes !== undefined) return transport.publish(reply!, bytes);
-      const headers = {
-        "Nats-Service-Error-Code": `${NOT_FOUND}`,
-        "Nats-Service-Error": LEASE_NOT_FOUND.message,
-      };
+      const { code, message } = lacksSpace ? NO_SPACE : LEASE_NOT_FOUND;
+      const headers = { "Nats-Service-Error-Code": `${code}`, "Nats-Service-Error": message };
       transport.publish(reply!, new Uint8Array(0), { headers });
     });
   }

@@ -1,7 +1,6 @@
 import { withChosenId } from "@quorate/queue";
 import { untilAborted, withDeadline } from "../calls/abort";
 import type { ClientSpan } from "../calls/client-spans";
-import { isExhausted } from "../calls/refusals";
 import { isTemporary } from "../calls/retry-with-backoff";
 import { QuorateError } from "../errors";
 import type { GuardOptions } from "../kv/guard";
@@ -9,7 +8,12 @@ import { PLACE } from "../policy/admission";
 import type { WaitOptions } from "../calls/wait-options";
 import { isPermissionDenied } from "../transact/markers";
 import { SHARING } from "../transact/shared-commits";
-import { assume, writtenValue, type Transaction } from "../transact/transaction-scope";
+import {
+  assume,
+  writtenValue,
+  type Transaction,
+  type TransactionPutOptions,
+} from "../transact/transaction-scope";
 import { JOB_KEY_BY_FINISH_TX } from "./job";
 import { JobIdGenerator } from "./job-ids";
 import type { EncodedPayload } from "./payloads";
@@ -74,10 +78,10 @@ interface NewJob extends JobOptions {
   /** The job's internal id, which its keys contain. */
   readonly storedId: string;
   /**
-   * The lease for the job's key under `ids/`. That key remembers a caller-chosen id until the lease expires,
+   * The lease or TTL of the job's key under `ids/`. That key remembers a caller-chosen id until it expires,
    * so that duplicates are not added.
    */
-  readonly lease: bigint | undefined;
+  readonly idExpiry: TransactionPutOptions | undefined;
   readonly span: ClientSpan | undefined;
 }
 
@@ -144,14 +148,14 @@ export class JobAdder {
         [PLACE]: permit,
         [SHARING]: { commits, ownConditionsMax: 0 },
       };
-      const commit = (lease?: bigint): Promise<boolean> =>
+      const commit = (idExpiry?: TransactionPutOptions): Promise<boolean> =>
         client.transact((tx) => {
           if (isIdGuessed) assume(tx, () => this.#idGenerator.conditionsOfGuess(generatedId));
-          return this.#write(tx, { ...options, value, storedId, lease, span });
+          return this.#write(tx, { ...options, value, storedId, idExpiry, span });
         }, transactOptions);
       if (!isIdRemembered(options)) return commit();
       return expiring.write({ ttlSeconds: idRetentionSeconds(options), timeoutMs, signal }, ({ lease }) =>
-        commit(lease),
+        commit({ lease }),
       );
     };
     try {
@@ -180,25 +184,9 @@ export class JobAdder {
   ): Promise<AddResult> {
     const storedId = withChosenId(await this.#idGenerator.next(size), options.id);
     const value = await bytes;
-    const lease = isIdRemembered(options) ? await this.#leaseForId(options) : undefined;
-    const added = await this.#write(tx, { ...options, value, storedId, lease, span });
+    const idExpiry = isIdRemembered(options) ? { ttlSeconds: idRetentionSeconds(options) } : undefined;
+    const added = await this.#write(tx, { ...options, value, storedId, idExpiry, span });
     return { id: options.id ?? storedId, added };
-  }
-
-  /**
-   * Returns the lease for the key that remembers a caller-chosen job id, or `undefined` if the store is full.
-   * A full store grants no lease, but workers must continue. The id is then reserved only as long as its job
-   * exists.
-   */
-  async #leaseForId(options: JobOptions): Promise<bigint | undefined> {
-    try {
-      return await this.context.expiring.write({ ttlSeconds: idRetentionSeconds(options) }, ({ lease }) =>
-        Promise.resolve(lease),
-      );
-    } catch (error) {
-      if (isExhausted(error)) return undefined;
-      throw error;
-    }
   }
 
   /**
@@ -208,7 +196,7 @@ export class JobAdder {
    */
   async #write(
     tx: Transaction,
-    { id, reuseId, delayMs, value, storedId, lease, span }: NewJob,
+    { id, reuseId, delayMs, value, storedId, idExpiry, span }: NewJob,
   ): Promise<boolean> {
     const { keys, spans } = this.context;
     let precedingJobId: string | undefined;
@@ -230,7 +218,7 @@ export class JobAdder {
         if (idHolder !== undefined && precedingJobId === undefined) return false;
         isReadCurrent = writtenValue(tx, nameKey) === valueBeforeRead;
       }
-      if (lease !== undefined) tx.put(keys.of("ids", id), storedId, { lease });
+      if (idExpiry !== undefined) tx.put(keys.of("ids", id), storedId, idExpiry);
     }
     spans.nameJob(span, storedId, id ?? storedId);
     this.storedJobs.write(tx, storedId, value, {

@@ -95,8 +95,8 @@ export interface TakenKeys {
  * Disposing of the job gives it back.
  *
  * A job is finished once, but it may be worked on more than once. So write its result in the transaction of
- * `finish`. Give other systems `id`, so that they can reject a repetition, or `fencingToken`, so that they
- * can reject an earlier attempt.
+ * `finish`. Give other systems `uniqueId`, so that they can reject a repetition, or `fencingToken`, so that
+ * they can reject an earlier attempt.
  */
 export class Job extends StoredJob implements AsyncDisposable {
   /**
@@ -190,6 +190,14 @@ export class Job extends StoredJob implements AsyncDisposable {
     this.#context = context;
     lease.over.addEventListener("abort", this.#onLeaseEnded);
     if (lease.over.aborted) this.#onLeaseEnded();
+  }
+
+  /**
+   * An id that identifies only this job, and is the same in all its attempts. Use it as an idempotency key.
+   * In contrast, several jobs may have the same caller-chosen `id`.
+   */
+  get uniqueId(): string {
+    return this.#storedId;
   }
 
   /**

@@ -1,6 +1,7 @@
 import { RecipeBench } from "../../testing/recipe-bench";
 import { operation } from "../kv/transaction";
 import type { QuorateClient } from "../quorate-client";
+import type { Transaction } from "../transact/transaction-scope";
 import type { DeadJob } from "./dead-job";
 import type { Queue } from "./queue";
 
@@ -107,6 +108,29 @@ describe("a job with an id", () => {
     expect(await isAdded("7")).toBe(true);
     hoursPass();
     expect(keys()).not.toContain("q/ids/7");
+    expect(await isAdded("7")).toBe(false);
+  });
+
+  it("has a unique id that its attempts share, and its successor doesn't", async () => {
+    await done(queue.add("first", { id: "7", reuseId: true }));
+    const { uniqueId } = (await done(queue.get("7")))!;
+    await done((await done(queue.take())).release());
+    const first = await done(queue.take());
+    await done(first.finish((tx) => queue.in(tx).add("second", { id: "7", reuseId: true })));
+    const second = await done(queue.take());
+    expect([first.uniqueId, second.id]).toEqual([uniqueId, "7"]);
+    expect(second.uniqueId).not.toBe(uniqueId);
+  });
+
+  it("is added in a full store only by a worker, and then keeps its id after its end", async () => {
+    await done(queue.add("first"));
+    const job = await done(queue.take());
+    bench.cluster.grantsOnlyInMargin = true;
+    const addNext = (tx: Transaction) => queue.in(tx).add("next", { id: "7" });
+    await expect(done(client.transact(addNext))).rejects.toMatchObject({ code: "RESOURCE_EXHAUSTED" });
+    await done(job.finish(addNext));
+    await done((await done(queue.take())).finish());
+    bench.cluster.grantsOnlyInMargin = false;
     expect(await isAdded("7")).toBe(false);
   });
 
