@@ -12,7 +12,7 @@ spec:
   priorityClassName: system-node-critical
   containers:
     - name: quorate-backups
-      image: REGISTRY/etcd:0.4.0
+      image: REGISTRY/etcd:0.5.0
       command:
         - quorate
         - backup

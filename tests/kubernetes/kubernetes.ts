@@ -17,7 +17,7 @@ export const QUORATE = (
   }
 ).etcd.local;
 /** The same images under a higher version, as the target of an upgrade. */
-export const NEXT_TAG = "0.4.1";
+export const NEXT_TAG = "0.5.1";
 /** The etcd of this machine. The tag only tells kubeadm which flags to give it. */
 export const ETCD = { imageRepository: "original", imageTag: "3.5.0" };
 

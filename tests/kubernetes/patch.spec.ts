@@ -15,13 +15,13 @@ describe("a control plane with the patch", () => {
     await cluster.boot(1);
     await cluster.init(ETCD, patches);
     connectToStore(scene);
-    await untilStoreRuns(cluster, "quorate:0.4.0");
+    await untilStoreRuns(cluster, "quorate:0.5.0");
     await cluster.deploy("first");
   });
 
   scene.step("is upgraded with the patch", async () => {
     const next = join(cluster.directory, "patches");
-    await shell(`cp -r ${patches} ${next}; sed -i s/0.4.0/${NEXT_TAG}/ ${next}/*`);
+    await shell(`cp -r ${patches} ${next}; sed -i s/0.5.0/${NEXT_TAG}/ ${next}/*`);
     await cluster.upgrade(next);
     await untilStoreRuns(cluster, `quorate:${NEXT_TAG}`);
   });

@@ -62,7 +62,7 @@ export class Release {
   async install(values: string): Promise<void> {
     const words = this.topology === "stacked" ? "--create-namespace" : "broker-config";
     // Two small machines hold all pods, and have no image of NATS.
-    await this.follow(`${CHART_MANUAL.quote(words, { "REGISTRY/": "" })} --set brokers.image=quorate:0.4.0 \\
+    await this.follow(`${CHART_MANUAL.quote(words, { "REGISTRY/": "" })} --set brokers.image=quorate:0.5.0 \\
       --set members.antiAffinity=preferred --set={brokers,gateways,fanouts}.resources.requests.cpu=50m \\
       --set backups.enabled=true,backups.encryptionSecret=store-key --set '${values}'`);
     await this.connect();

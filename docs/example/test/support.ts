@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { startTestCluster, type TestCluster } from "@quorate/testcontainers/local";
 
-const IMAGE = "quorate:0.4.0";
+const IMAGE = "quorate:0.5.0";
 const WAIT_MS_MAX = 60_000;
 
 /** Starts three members: in containers if Docker has the image, and else as processes. */

@@ -1,7 +1,7 @@
 # Changes kubeadm's manifest: the image, the program's name, and the user, because kubeadm's files belong to root.
 - op: replace
   path: /spec/containers/0/image
-  value: quorate:0.4.0
+  value: quorate:0.5.0
 - op: replace
   path: /spec/containers/0/command/0
   value: quorate

@@ -175,7 +175,7 @@ export type Absence = "unheard" | "stalled" | "snapshot";
 
 /** The status that a member reports about itself. */
 export interface MemberState {
-  /** The member's version, with the commit: `0.4.0+1a2b3c4d`. */
+  /** The member's version, with the commit: `0.5.0+1a2b3c4d`. */
   readonly version: string;
   readonly clusterVersion: number;
   readonly revision: number;

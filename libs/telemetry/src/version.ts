@@ -2,7 +2,7 @@
  * The version of all Quorate programs. etcd clients don't see it: they see the etcd version that the gateway
  * is compatible with.
  */
-export const QUORATE_VERSION = "0.4.0";
+export const QUORATE_VERSION = "0.5.0";
 
 /**
  * The git commit of this build. The bundler substitutes it. It is undefined when the sources run unbundled.

@@ -89,7 +89,7 @@ export interface MemberStatus {
   /** The space quota. 0 means no limit. */
   readonly quotaBytes?: number;
   readonly version: string;
-  /** The version and commit of the member, such as "0.4.0+1a2b3c4d". `undefined` if the server is etcd. */
+  /** The version and commit of the member, such as "0.5.0+1a2b3c4d". `undefined` if the server is etcd. */
   readonly build?: string;
   /** The version of etcd's API, followed by "+quorate." and the cluster's version. */
   readonly storageVersion: string;
