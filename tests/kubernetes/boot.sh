@@ -1,20 +1,31 @@
 #!/usr/bin/env bash
 # Boots a Kubernetes node, in the network namespace of the same name: boot.sh NAME DISK. The directory DISK keeps its files.
 set -euo pipefail
-name="$1" disk="$2"
+name="$1" disk="$2" stage="${3:-cgroups}"
 
 join_cgroups() {
-  while read -r controllers parent; do
+  while read -r hierarchy parent; do
     mkdir -p "$parent"
-    if [[ $controllers == cpuset ]]; then
+    if [[ $hierarchy == cpuset ]]; then
       # A cpuset begins without processors and memory.
       for file in cpuset.cpus cpuset.mems; do cat "$parent/../$file" >"$parent/$file"; done
       echo 1 >"$parent/cgroup.clone_children"
+    elif [[ $hierarchy == unified ]]; then
+      sed -E 's/\w+/+&/g' "$parent/cgroup.controllers" >"$parent/cgroup.subtree_control"
     fi
     # Each boot gets new cgroups, as on a real machine.
     mkdir "$parent/$name-$$"
     echo $$ >"$parent/$name-$$/cgroup.procs"
   done <"$QUORATE_NODES/cgroups"
+}
+
+# With cgroup v2, the kubelet can enable controllers for its pods only if the node's root cgroup has no processes.
+leave_root_cgroup() {
+  local hierarchy parent
+  read -r hierarchy parent <"$QUORATE_NODES/cgroups"
+  [[ $hierarchy == unified ]] || return 0
+  mkdir "$parent/$name-$$/init"
+  echo $$ >"$parent/$name-$$/init/cgroup.procs"
 }
 
 mount_disk() {
@@ -38,8 +49,12 @@ protect_machine() {
   umount --lazy /sys
   mount -t sysfs -o ro sysfs /sys
   mount -t tmpfs tmpfs /sys/fs/cgroup
-  while read -r controllers _; do
-    mount --mkdir -t cgroup -o "${controllers/name=/none,name=}" cgroup "/sys/fs/cgroup/${controllers#name=}"
+  while read -r hierarchy _; do
+    if [[ $hierarchy == unified ]]; then
+      mount -t cgroup2 cgroup2 /sys/fs/cgroup
+    else
+      mount --mkdir -t cgroup -o "${hierarchy/name=/none,name=}" cgroup "/sys/fs/cgroup/${hierarchy#name=}"
+    fi
   done <"$QUORATE_NODES/cgroups"
   mount --bind -o ro /proc/sys /proc/sys
   mount --mkdir -t proc proc /run/proc
@@ -63,10 +78,17 @@ keep_kubelet() {
   done
 }
 
-if (($$ != 1)); then
+# The cgroup namespace comes first: `unshare --pid` leaves a process behind, which must not stay in the node's root cgroup.
+case $stage in
+cgroups)
   join_cgroups
-  exec nsenter --net="/run/netns/$name" unshare --pid --uts --ipc --cgroup --mount-proc --kill-child "$0" "$@"
-fi
+  exec unshare --cgroup "$0" "$name" "$disk" namespaces
+  ;;
+namespaces)
+  leave_root_cgroup
+  exec nsenter --net="/run/netns/$name" unshare --pid --uts --ipc --mount-proc --kill-child "$0" "$name" "$disk" init
+  ;;
+esac
 hostname "$name"
 mount_disk
 protect_machine

@@ -6,7 +6,6 @@ export PATH="$PATH:/usr/sbin:/sbin:${XDG_CACHE_HOME:-$HOME/.cache}/quorate/progr
 
 missing=()
 ((EUID == 0)) || missing+=("root")
-[[ -d /sys/fs/cgroup/memory ]] || missing+=("cgroup v1")
 [[ -x /usr/lib/cni/ptp ]] || missing+=("the CNI plugins in /usr/lib/cni")
 for program in docker containerd ctr runc ip iptables catatonit curl dnsmasq etcd helm kubeadm kubectl kubelet \
   kube-{apiserver,controller-manager,scheduler,proxy}; do
@@ -18,13 +17,14 @@ if ((${#missing[@]} > 0)); then
   exit 2
 fi
 
+cgroup_parents="$("$here/../harness/cgroup-parents.sh" cpu cpuset memory pids)"
+
 # Each node has its own /var, so TMPDIR might be out of its sight.
 export QUORATE_NODES
 QUORATE_NODES="$(mktemp -d /tmp/quorate-nodes-XXXXXX)"
-# The cgroups of the nodes lie below those of this process, whose limits then hold for them too.
-while IFS=: read -r _ controllers path; do
-  [[ -z $controllers ]] || echo "$controllers /sys/fs/cgroup/${controllers#name=}${path%/}/${QUORATE_NODES##*/}"
-done </proc/self/cgroup >"$QUORATE_NODES/cgroups"
+while read -r hierarchy parent; do
+  echo "$hierarchy $parent/${QUORATE_NODES##*/}"
+done <<<"$cgroup_parents" >"$QUORATE_NODES/cgroups"
 
 clean_up() {
   # All other processes end with the first one of the namespace.
