@@ -128,7 +128,7 @@ export class MemberObserver {
     const rareState = RARE_STATE_BY_LOG_MESSAGE.get(message);
     if (rareState !== undefined) rareStates.record(rareState);
     if (message === "leadership") this.#onLeadership(fields);
-    if (message === "the leader is gone: the broker knows of nobody who receives for it") {
+    if (message.startsWith("the leader is gone")) {
       rareStates.record("a leader was given up as gone");
       this.#goneLeader = fields;
     }

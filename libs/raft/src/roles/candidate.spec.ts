@@ -42,6 +42,19 @@ describe("a campaign", () => {
     expect(one.status.role).toBe("pre-candidate");
   });
 
+  it("gives the voters as much more time beside a rival as its own disk has needed", () => {
+    const one = new LoneMember();
+    one.tickUntilCampaign();
+    one.defersWrites = true;
+    one.preVote(2, true);
+    one.receive(2, { kind: "vote", term: term(1), last: LAST, transfer: false });
+    one.tick(3);
+    one.persist();
+    one.tick(4);
+    one.receive(3, VOTE);
+    expect(one.status.role).toBe("leader");
+  });
+
   it("waits a whole election timeout for votes if it has no rival", () => {
     const one = new LoneMember();
     one.becomeCandidate(2);

@@ -40,6 +40,10 @@ export class CandidateRole implements RoleBehaviour {
   /** The other candidates of this term. */
   readonly #rivals = new Set<MemberId>();
   #ticksWithRivals = 0;
+  /**
+   * For how many ticks this member has waited for its own vote to be durable. Other voters may need as long.
+   */
+  #syncTicks = 0;
 
   constructor(
     role: "pre-candidate" | "candidate",
@@ -77,7 +81,8 @@ export class CandidateRole implements RoleBehaviour {
   tick(): void {
     this.#claimWitnessIfDue();
     this.#member.timer.tick();
-    if (this.#rivals.size > 0) this.#ticksWithRivals += 1;
+    if (!this.#member.hardStateDurable) this.#syncTicks += 1;
+    else if (this.#rivals.size > 0) this.#ticksWithRivals += 1;
     if (!this.#member.timer.expired && !this.#isDueAfterSplitVote) return;
     if (this.#member.mayCampaign) this.#transitions.preCampaign();
     else this.#transitions.follow(this.#member.term, undefined);
@@ -160,7 +165,7 @@ export class CandidateRole implements RoleBehaviour {
 
   get #isDueAfterSplitVote(): boolean {
     const rank = [...this.#rivals].filter((rival) => rival < this.#member.id).length;
-    return this.#ticksWithRivals >= (rank + 1) * SPLIT_VOTE_SPACING_TICKS;
+    return this.#ticksWithRivals >= (rank + 1) * (SPLIT_VOTE_SPACING_TICKS + this.#syncTicks);
   }
 
   /** Records a member's vote. Only its first response counts. */

@@ -105,6 +105,11 @@ describe("LeaderLossDetector", () => {
       ["its direct connection has closed", true, ({ direct }) => direct.clear()],
       ["its direct connection is open", false, () => undefined],
       [
+        "its direct connection closes only long after its last heartbeat",
+        false,
+        ({ direct, time, respond }) => [respond(false), time.advance(150), direct.clear()],
+      ],
+      [
         "this member has lost its own broker",
         false,
         ({ direct, probe }) => [direct.clear(), probe.disconnected()],

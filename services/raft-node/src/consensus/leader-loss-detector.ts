@@ -160,6 +160,8 @@ export class LeaderLossDetector {
         else if (this.#hadDirectConnection && !peers.hasDirectConnection(currentLeader.leader))
           this.#onLeaderLost(currentLeader, "its direct connection has closed, and it sends no heartbeats");
       }
+      // A connection that closes later was given up by this member, because the leader is silent.
+      if (this.#lastHeartbeatAt < now) this.#hadDirectConnection = false;
       // Keep checking the leader. If the leader comes back before an election, no leadership change would
       // restart the checks.
       this.#scheduleCheck(this.#heartbeatLateAfterMs);
