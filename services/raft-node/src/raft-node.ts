@@ -357,7 +357,7 @@ export class RaftNode {
         isWorking: () =>
           (this.isServing || this.#awaitsRecovery) && this.#applyFailureHandler.heldIndex === 0,
         writtenAt: () => dependencies.timeline?.newestWrite.latest,
-        findLiveVoter: (withinMs) => this.#witness.findLiveVoter(withinMs),
+        findLiveVoters: (withinMs) => this.#witness.findLiveVoters(withinMs),
       },
     );
     this.#witness = new NodeWitness(

@@ -12,6 +12,7 @@ import { isQuorum } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { standbysOf, votersAt, votesWithItsSite, type ClusterMember } from "@quorate/state-machine";
 import type { SiteChangeRequest, SitePlan, SiteRefusal } from "@quorate/wire";
+import { FRESH_NOTE_MS } from "../witness/witness-rules";
 import {
   hasStandbys,
   NO_STANDBY,
@@ -56,6 +57,13 @@ export function planFailover(
   if (evidenceOfLiveCluster !== undefined && !request.dryRun)
     return {
       refusal: `the cluster lives (${evidenceOfLiveCluster}), so nothing was changed. \`quorate site switch\` moves the votes without a loss`,
+    };
+  const hiddenVoter = survey.liveVoters?.find((voter) => !reports.some(({ id }) => id === voter));
+  if (evidenceOfLiveCluster === undefined && hiddenVoter !== undefined)
+    return {
+      refusal:
+        `${memberNameById(membership, hiddenVoter)} doesn't answer, but still writes to the witness, so nothing was changed. Repair the network. ` +
+        `Or stop the members of its site, or cut them off from the witness, and try again after ${FRESH_NOTE_MS / 1000} s`,
     };
   const siteMembers = sites.flatMap((name) => votersAt(membership, name));
   const runningSiteMembers = siteMembers.filter(({ id }) =>
@@ -158,10 +166,10 @@ function inferSite({ membership, reports }: SiteSurvey): string[] | SiteRefusal 
 }
 
 /**
- * Describes the evidence that the cluster is alive: a leader, a running majority, or a voter that writes to
- * the witness. `undefined` if there is none.
+ * Describes the evidence that the cluster is alive: a leader, or a running majority. `undefined` if there is
+ * none.
  */
-function describeLiveness({ membership, reports, liveVoter }: SiteSurvey): string | undefined {
+function describeLiveness({ membership, reports }: SiteSurvey): string | undefined {
   const reportWithLeader = reports.find(({ hasLeader }) => hasLeader);
   if (reportWithLeader !== undefined) {
     const sites = listSites(
@@ -169,8 +177,6 @@ function describeLiveness({ membership, reports, liveVoter }: SiteSurvey): strin
     );
     return `${memberNameById(membership, reportWithLeader.id)} has a leader${sites.length === 1 ? `, and site ${sites[0]} has the votes` : ""}`;
   }
-  if (liveVoter !== undefined && !reports.some(({ id }) => id === liveVoter))
-    return `${memberNameById(membership, liveVoter)} has written to the witness within the last 15 s`;
   const canVote = (member: MemberId): boolean =>
     reports.some(({ id, isSound, isAwaiting }) => id === member && isSound && isAwaiting !== true);
   return isQuorum(membership.configuration, canVote) ? "a majority of the voters runs" : undefined;

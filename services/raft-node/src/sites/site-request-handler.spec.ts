@@ -24,7 +24,7 @@ const MEMBERSHIP: Membership = {
 };
 
 /** Runs the members with these numbers, without a leader. A higher number has a longer log. */
-function running(numbers: number[], membership = MEMBERSHIP, liveVoter?: MemberId) {
+function running(numbers: number[], membership = MEMBERSHIP, liveVoters: MemberId[] = []) {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const sources: number[] = [];
@@ -49,7 +49,7 @@ function running(numbers: number[], membership = MEMBERSHIP, liveVoter?: MemberI
           wallClock: () => 100_000,
           writtenAt: () => 35_000,
           isWorking: () => true,
-          findLiveVoter: () => Promise.resolve(liveVoter),
+          findLiveVoters: () => Promise.resolve(liveVoters),
           failover: {
             randomClusterId: () => BigInt(100 + index),
             record: () => ({ proposedFailovers: proposals, splitBrain: NONE }),
@@ -118,8 +118,11 @@ describe("an order to fail over", () => {
   });
 
   it("is refused while a voter that doesn't respond writes to the witness", async () => {
-    const { begun, failOver } = running([2, 3], MEMBERSHIP, IDS[0]);
-    expect([await failOver(2, "b"), begun]).toEqual([refusal("m1 has written to the witness"), []]);
+    const { begun, failOver } = running([2, 3], MEMBERSHIP, [IDS[1]!, IDS[0]!]);
+    expect([await failOver(2, "b"), begun]).toEqual([
+      refusal("m1 doesn't answer, but still writes to the witness"),
+      [],
+    ]);
   });
 
   it("tells the age of the source's newest write", async () => {

@@ -41,8 +41,8 @@ export interface SiteRequestHandlerDependencies {
   readonly wallClock: () => number;
   /** Returns when the leader wrote the newest revision that this member has, in milliseconds since 1970. */
   readonly writtenAt: () => number | undefined;
-  /** Returns a voter that the witness shows to be running. Never rejects. */
-  readonly findLiveVoter: (withinMs: number) => Promise<MemberId | undefined>;
+  /** Returns the voters that the witness shows to be running. Never rejects. */
+  readonly findLiveVoters: (withinMs: number) => Promise<readonly MemberId[]>;
   /**
    * The hooks that this member needs to take part in a site failover. Without them, the cluster can't
    * continue from this member's data.
@@ -240,17 +240,17 @@ export class SiteRequestHandler {
   }
 
   async #failOver(request: SiteChangeRequest): Promise<SitePlan | SiteRefusal> {
-    const { failover, wallClock, findLiveVoter } = this.dependencies;
+    const { failover, wallClock, findLiveVoters } = this.dependencies;
     if (failover?.record().splitBrain.state === "fenced")
       return {
         refusal:
           "this side of a split brain has stopped serving. `quorate doctor` gives the command that keeps a side",
       };
-    const [survey, liveVoter] = await Promise.all([
+    const [survey, liveVoters] = await Promise.all([
       this.#surveyMembers(),
-      findLiveVoter(RESPONSE_TIMEOUT_MS),
+      findLiveVoters(RESPONSE_TIMEOUT_MS),
     ]);
-    const plan = planFailover(request, { ...survey, liveVoter }, wallClock());
+    const plan = planFailover(request, { ...survey, liveVoters }, wallClock());
     if ("refusal" in plan || request.dryRun) return plan;
     const { id: sourceMemberId, offer: clusterId = 0n } = survey.reports.find(
       ({ id }) => id === plan.sourceId,

@@ -47,8 +47,8 @@ export interface SiteSurvey {
   /** The membership as the asking member has applied it. */
   readonly membership: Membership;
   readonly reports: readonly SiteReport[];
-  /** A voter that has just written to the witness. */
-  readonly liveVoter?: MemberId | undefined;
+  /** The voters that have just written to the witness. */
+  readonly liveVoters?: readonly MemberId[];
 }
 
 /** Splits a comma-separated list of site names, such as "a,b,c", and removes duplicates. */

@@ -246,10 +246,10 @@ export class NodeWitness {
   }
 
   /**
-   * Returns a voter that writes to the witness although this member has lost its leader. A store that fails
+   * Returns the voters that write to the witness although this member has lost its leader. A store that fails
    * or is slow shows none.
    */
-  async findLiveVoter(withinMs: number): Promise<MemberId | undefined> {
+  async findLiveVoters(withinMs: number): Promise<MemberId[]> {
     const voters = votersOf(this.#membership.configuration);
     const readings = this.witnessKeys.map((witnessKey) =>
       this.#stores
@@ -258,11 +258,11 @@ export class NodeWitness {
     );
     const notes = (await Promise.all(readings)).flat();
     const now = this.dependencies.wallClock();
-    const note = notes.find(
-      (candidate) =>
-        isSameCluster(candidate, this.options.cluster) && showsLiveVoter(candidate, this.#leaderSeenAt, now),
-    );
-    return note?.member as MemberId | undefined;
+    return notes
+      .filter(
+        (note) => isSameCluster(note, this.options.cluster) && showsLiveVoter(note, this.#leaderSeenAt, now),
+      )
+      .map(({ member }) => member as MemberId);
   }
 
   /**

@@ -161,11 +161,8 @@ export function noteIntervalMs(status: LeaderStatus, isNoteUnchanged: boolean): 
   return isNoteUnchanged && !isAnyVoterDown ? IDLE_PROGRESS_NOTE_INTERVAL_MS : NOTE_INTERVAL_MS;
 }
 
-/**
- * A progress note proves that its voter runs if it is younger than this. A voter that takes writes renews its
- * note sooner.
- */
-const FRESH_NOTE_MS = 1.5 * NOTE_INTERVAL_MS;
+/** A running voter renews its progress note within this time, even if it is idle and the store is slow. */
+export const FRESH_NOTE_MS = IDLE_PROGRESS_NOTE_INTERVAL_MS + NOTE_INTERVAL_MS / 2;
 /**
  * How far a voter's clock may be ahead, so that its last note before a crash is not taken for a later one.
  */
