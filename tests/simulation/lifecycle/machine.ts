@@ -256,7 +256,7 @@ export class Machine {
   #announcedUrls(): string[] {
     const { machines, network } = this.world;
     return machines.flatMap((other) =>
-      other.lastReview.urlsToTellOfMove?.includes(this.url) === true &&
+      other.lastReview.urlsToAnnounceTo?.includes(this.url) === true &&
       network.reach(other, this.url) === this
         ? other.url
         : [],

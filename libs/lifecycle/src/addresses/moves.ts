@@ -69,8 +69,7 @@ export function abandonedPeerUrls(startInput: StartInput, { peers }: Identity): 
 /**
  * Returns the vacated addresses (peer URLs that members have moved away from) that a running member must
  * still remember. An address is forgotten once it is in use again. It is also forgotten once the member list
- * has every member's current address, unless the flags still name it, or members from before a recovery have
- * not come back yet.
+ * has every member's current address, unless the flags still name it.
  */
 export function stillVacated(
   { memberId, flags, members, record }: RunningMember,
@@ -83,7 +82,6 @@ export function stillVacated(
   const urlsInUse = [...announcements.flatMap(({ peerUrls = [] }) => peerUrls), ...selfUrls];
   const isMemberListCurrent =
     members.length > 0 &&
-    (record.addresses.formerPeers ?? []).length === 0 &&
     members.every(({ id, peerUrls }) =>
       announcements.some(
         (member) => member.sender === id && member.peerUrls?.some((url) => peerUrls.includes(url)),

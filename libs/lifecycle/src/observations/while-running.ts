@@ -1,6 +1,6 @@
 import type { OtherCluster, ReviewInput, SideReport } from "../inputs";
-import { mayBeClone } from "../record";
-import { findOriginal, successfulProbes, safeUrlsToDial, withoutOriginals } from "./server-infos";
+import { mayBeClone, vacatedUrls } from "../record";
+import { successfulProbes, safeUrlsToDial, withoutOriginals } from "./server-infos";
 import { listedUrls, observePeers, type PeerObservations } from "./peers";
 import {
   foreignClusterOnOtherBrokers,
@@ -50,8 +50,10 @@ export interface Observations {
    * copied disk).
    */
   readonly safeUrls: readonly string[] | undefined;
-  /** The members of the replaced cluster that may not know this member's address, because it has moved. */
-  readonly predecessorUrlsAfterMove: readonly string[] | undefined;
+  /** The addresses of former members at which the cluster that a recovery has replaced still runs. */
+  readonly predecessorUrls: readonly string[];
+  /** True if that cluster runs at an address that this member has left. This member is then a clone. */
+  readonly isRecoveredClone: boolean;
 }
 
 /**
@@ -99,24 +101,26 @@ export function observe(reviewInput: ReviewInput): Observations {
           flags.brokerClusterName(cluster, lineage.clusterId),
         )
       : undefined,
-    predecessorUrlsAfterMove: predecessorUrlsAfterMove(reviewInput),
+    ...observePredecessor(reviewInput),
   };
 }
 
-function predecessorUrlsAfterMove({
+function observePredecessor({
   flags,
   cluster,
   lineage,
-  record,
+  record: { addresses },
   responses,
-}: ReviewInput): string[] | undefined {
+}: ReviewInput): Pick<Observations, "predecessorUrls" | "isRecoveredClone"> {
   const [replacedCluster] = lineage.ancestors;
-  if (replacedCluster === undefined || !mayBeClone(record.addresses)) return undefined;
-  const serverInfos = successfulProbes(responses.serverInfos);
-  const predecessorBrokers = flags.brokerClusterName(cluster, replacedCluster.clusterId);
-  // If that cluster still runs at a former address, these data are a clone, and must not displace it.
-  if (findOriginal(serverInfos, record.addresses, predecessorBrokers) !== undefined) return undefined;
-  return serverInfos.flatMap(({ url, brokerCluster }) => (brokerCluster === predecessorBrokers ? url : []));
+  const brokerCluster = replacedCluster && flags.brokerClusterName(cluster, replacedCluster.clusterId);
+  const urls = successfulProbes(responses.serverInfos).flatMap((info) =>
+    info.brokerCluster === brokerCluster ? info.url : [],
+  );
+  return {
+    predecessorUrls: urls.filter((url) => addresses.formerPeers?.includes(url)),
+    isRecoveredClone: urls.some((url) => vacatedUrls(addresses).includes(url)),
+  };
 }
 
 /** Whether a member of the cluster that this one has replaced is running, and may have kept serving. */

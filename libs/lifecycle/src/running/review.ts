@@ -51,9 +51,9 @@ export interface Review extends Omit<Reaction, "conflict"> {
   readonly urlsToDial?: readonly string[] | undefined;
   /**
    * The peer URLs to which this member must announce its own. Members of the cluster that a recovery has
-   * replaced run there, and would otherwise look for their successor only at its former address.
+   * replaced run there, and wouldn't find their successor if it has a new address.
    */
-  readonly urlsToTellOfMove?: readonly string[] | undefined;
+  readonly urlsToAnnounceTo?: readonly string[] | undefined;
 }
 
 /**
@@ -63,10 +63,9 @@ export interface Review extends Omit<Reaction, "conflict"> {
 export function review(reviewInput: ReviewInput): Review {
   if (reviewInput.hasRecoveryIntent === true) return { restarts: true };
   const observations = observe(reviewInput);
-  const contacts = {
-    urlsToDial: observations.safeUrls,
-    urlsToTellOfMove: observations.predecessorUrlsAfterMove,
-  };
+  const { safeUrls, predecessorUrls, isRecoveredClone } = observations;
+  const mayAnnounce = predecessorUrls.length > 0 && !isRecoveredClone;
+  const contacts = { urlsToDial: safeUrls, urlsToAnnounceTo: mayAnnounce ? predecessorUrls : undefined };
   const reaction =
     reactAsPredecessor(reviewInput, observations) ?? reactAsSuccessor(reviewInput, observations);
   if (reaction !== undefined) {
@@ -188,9 +187,10 @@ function pruneRecord(member: RunningMember, observations: Observations): RecordC
   const { addresses } = record;
   const changes: RecordChange[] = [];
   // A peer from before the recovery is removed from `formerPeers` once it is in the member list again. The
-  // broker then dials it like any member, and stops dialing it if an operator removes it later.
+  // broker then dials it like any member, and stops dialing it if an operator removes it later. A clone
+  // forgets all of them. They belong to its original, which must not be told later that it is replaced.
   const formerPeers = addresses.formerPeers?.filter(
-    (url) => !members.some(({ peerUrls }) => peerUrls.includes(url)),
+    (url) => !observations.isRecoveredClone && !members.some(({ peerUrls }) => peerUrls.includes(url)),
   );
   if (formerPeers?.length !== addresses.formerPeers?.length)
     changes.push({ kind: "set-addresses", addresses: { formerPeers } });

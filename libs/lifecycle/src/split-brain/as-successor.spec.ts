@@ -9,6 +9,7 @@ import {
 import { effectsOf, recordAfter } from "../../testing/running-member";
 import { FLAGS, serverInfo, USED_RECORD } from "../../testing/starting-member";
 import type { PeerLeaderNotice, SideReport } from "../inputs";
+import type { MemberRecord } from "../record";
 
 describe("a running member of a successor", () => {
   const unused = { writes: { writtenAfter: 0, isUnused: true, lacksEntry: () => false } };
@@ -17,17 +18,24 @@ describe("a running member of a successor", () => {
     sideReports: [sideReport(state)],
   });
 
-  it.each([
-    ["it has moved", true, ["m3"], ["http://m3"]],
-    ["it has not moved", false, ["m3"], undefined],
-    ["the original still runs at its former address", true, ["m3", "old"], undefined],
-  ])("tells former members of its address only after a move: %s", (_, hasMoved, running, told) => {
-    const vacated = hasMoved ? [{ memberId: 1n, url: "http://old" }] : [];
-    const review = reviewInCluster(NEW_LINEAGE, {
-      record: { ...USED_RECORD, addresses: { vacated } },
-      responses: { serverInfos: running.map((name) => serverInfo(name)) },
+  describe("after a move", () => {
+    const addresses = { formerPeers: ["http://m3"], vacated: [{ memberId: 1n, url: "http://old" }] };
+    const moved = { ...USED_RECORD, addresses };
+    const seeing = (record: MemberRecord, ...names: string[]) =>
+      reviewInCluster(NEW_LINEAGE, {
+        record,
+        responses: { serverInfos: names.map((name) => serverInfo(name)) },
+      });
+
+    it("tells the former members that still run where it is", () => {
+      expect(seeing(moved, "m3", "stranger").urlsToAnnounceTo).toEqual(["http://m3"]);
     });
-    expect(review.urlsToTellOfMove).toEqual(told);
+
+    it("never does so once it has seen its original, even while that restarts", () => {
+      const review = seeing(moved, "m3", "old");
+      const laterReview = seeing(recordAfter(review, moved), "m3");
+      expect([review.urlsToAnnounceTo, laterReview.urlsToAnnounceTo]).toEqual([undefined, undefined]);
+    });
   });
 
   it("stops to go back if it is unused", () => {

@@ -11,8 +11,8 @@ import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 const BROKER_CLUSTER_PATTERN = /^([A-Za-z0-9_-]{1,64})(?:~[0-9a-f]{1,16})?$/;
 /** Matches a split-brain report that is encoded as a NATS cluster name: see `encodeSideReport`. */
 const SIDE_REPORT_PATTERN = /^claim~([a-z]+)~([0-9a-f]{1,16})~([0-9a-f]{1,16})~(\d{1,16})$/;
-/** Begins a peer URL that is encoded as a NATS cluster name: see `encodeMove`. */
-const MOVE_PREFIX = "claim~at~";
+/** Begins a peer URL that is encoded as a NATS cluster name: see `encodeAddress`. */
+const ADDRESS_PREFIX = "claim~at~";
 /**
  * Matches the part of a server name that lists the clusters which recoveries have replaced: see
  * `formatAncestorsTag`.
@@ -63,15 +63,15 @@ export function parseSideReport(name: string): SideReport | undefined {
   );
 }
 
-/** Encodes a member's new peer URL as a NATS cluster name, which travels like a split-brain report. */
-export function encodeMove(peerUrl: string): string {
-  return MOVE_PREFIX + Buffer.from(peerUrl).toString("base64url");
+/** Encodes a member's peer URL as a NATS cluster name, which travels like a split-brain report. */
+export function encodeAddress(peerUrl: string): string {
+  return ADDRESS_PREFIX + Buffer.from(peerUrl).toString("base64url");
 }
 
-/** The reverse of {@link encodeMove}. */
-export function parseMove(name: string): string | undefined {
-  return name.startsWith(MOVE_PREFIX)
-    ? Buffer.from(name.slice(MOVE_PREFIX.length), "base64url").toString()
+/** The reverse of {@link encodeAddress}. */
+export function parseAddress(name: string): string | undefined {
+  return name.startsWith(ADDRESS_PREFIX)
+    ? Buffer.from(name.slice(ADDRESS_PREFIX.length), "base64url").toString()
     : undefined;
 }
 

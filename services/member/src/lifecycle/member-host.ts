@@ -62,9 +62,9 @@ import { replaceNodeDirectory } from "../data-directory/replace-node-directory";
 import {
   parseBrokerName,
   parseSideReport,
-  encodeMove,
+  encodeAddress,
   encodeSideReport,
-  parseMove,
+  parseAddress,
   cloneNameOf,
 } from "../joining/broker-names";
 import { MemberListClient } from "../joining/member-list-client";
@@ -229,7 +229,7 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     peerUrls: readonly string[],
     connectedUrls: readonly string[] = [],
   ): Promise<Pick<QueryResponses, "serverInfos" | "callers" | "sideReports">> {
-    const announcedUrls = (this.broker?.refusedClusters() ?? []).flatMap((name) => parseMove(name) ?? []);
+    const announcedUrls = (this.broker?.refusedClusters() ?? []).flatMap((name) => parseAddress(name) ?? []);
     const urls =
       this.broker === undefined ? [] : [...peerUrls, ...this.#flags.seedPeerUrls, ...announcedUrls];
     return {
@@ -251,9 +251,9 @@ export class MemberHost extends NodeHost implements RunningMemberHost {
     this.#serverInfoProber.announceClusterName(peerUrl, cloneNameOf(this.network!.brokerCluster));
   }
 
-  announceMove(peerUrl: string): void {
+  announceAddress(peerUrl: string): void {
     for (const ownUrl of this.#flags.peerUrls)
-      this.#serverInfoProber.announceClusterName(peerUrl, encodeMove(ownUrl));
+      this.#serverInfoProber.announceClusterName(peerUrl, encodeAddress(ownUrl));
   }
 
   sendSideReport(peerUrl: string, report: SideReport): void {

@@ -70,7 +70,7 @@ export interface RunningMemberHost extends Pick<LifecycleHost, "flags" | "write"
    */
   announceClone?(peerUrl: string): void;
   /** Tells the member at this peer URL where this member runs now, so that it probes that address too. */
-  announceMove?(peerUrl: string): void;
+  announceAddress?(peerUrl: string): void;
   /** Whether a clone (a cluster started from a copy of the same data) has announced itself recently. */
   hasCloneAnnouncedItself?(): boolean;
   /**
@@ -309,15 +309,16 @@ export class RivalClusterMonitor implements Disposable {
       this.#otherBrokersSeenSince !== undefined ||
       (host.callers?.().length ?? 0) > 0;
     const hasLeaderAndNoRivalSigns =
-      hasLeader &&
-      !seesOtherCluster &&
-      host.hasCloneAnnouncedItself?.() !== true &&
-      this.dependencies.mayBeReplaced?.() !== true;
+      hasLeader && !seesOtherCluster && host.hasCloneAnnouncedItself?.() !== true;
     const isMissingRestoredMembers = this.dependencies.isMissingRestoredMembers?.() === true;
     const isRoutineCheck =
       hasLeaderAndNoRivalSigns &&
       checkNumber > (isMissingRestoredMembers ? STARTUP_CHECKS_AFTER_RESTORE : STARTUP_CHECKS);
-    if (isRoutineCheck && checkNumber % CHECKS_PER_ROUTINE_PROBE !== 0) return;
+    // Unreachable members that may have failed over are probed at every check, so that a split brain is
+    // short.
+    const isProbeDue =
+      checkNumber % CHECKS_PER_ROUTINE_PROBE === 0 || this.dependencies.mayBeReplaced?.() === true;
+    if (isRoutineCheck && !isProbeDue) return;
     const shouldQueryVoters = clock.now() >= this.#nextLeaderlessLogAt;
     const pendingNotices = collectNotices(this.dependencies);
     // Reading a broker's server info costs both members a TLS handshake. So a routine probe first finds out
@@ -350,7 +351,7 @@ export class RivalClusterMonitor implements Disposable {
       otherCluster,
       seesOtherBrokers,
       urlsToDial = [],
-      urlsToTellOfMove = [],
+      urlsToAnnounceTo = [],
       outgoingReport,
     } = reviewResult;
     const now = clock.now();
@@ -366,7 +367,7 @@ export class RivalClusterMonitor implements Disposable {
     const previousOtherCluster = this.otherCluster;
     this.#lastReview = reviewResult;
     for (const url of outgoingReport?.urls ?? []) host.sendSideReport?.(url, outgoingReport!.report);
-    for (const url of urlsToTellOfMove) host.announceMove?.(url);
+    for (const url of urlsToAnnounceTo) host.announceAddress?.(url);
     const awaitsOldClusterReport =
       now < (this.#oldClusterReportDeadline ?? 0) &&
       otherCluster?.split === undefined &&
