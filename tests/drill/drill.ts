@@ -92,7 +92,7 @@ async function main(flags: Flags): Promise<void> {
     if (findings.length > 0) failures.push("", ...findings, `Again: npm run drill -- ${repeatFlags}`);
   }
   if (runs > 1) printMedians(cells);
-  print(failures.length === 0 ? "\nNothing failed findingsly." : failures.join("\n"));
+  print(failures.length === 0 ? "\nNothing failed." : failures.join("\n"));
   process.exitCode = failures.length === 0 ? 0 : 1;
 }
 

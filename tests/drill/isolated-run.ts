@@ -7,6 +7,7 @@ import { buildEarlier, lastCommit } from "../harness/earlier-build";
 import { repositoryRoot } from "../harness/repository";
 import { TestNetwork } from "../faults/networks/test-network";
 import { Application } from "./application/application";
+import { paceForMembers } from "./application/pace";
 import { logToJournal } from "./application/progress";
 import { untilBackedUp } from "./backups";
 import { checkNone } from "./contents";
@@ -58,6 +59,7 @@ async function setUp(
       site: number <= MACHINES_AT_SITE ? "west" : "east",
     });
   }
+  paceForMembers(machines.length);
   await profile.setUp(machines);
   const build =
     events[0] === "upgrade" ? await buildEarlier(lastCommit, profile.path("release")) : repositoryRoot;

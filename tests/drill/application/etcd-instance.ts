@@ -6,10 +6,11 @@ import { clientFlags, clientTls } from "../../harness/certificate-directory";
 import { EtcdClient } from "../../harness/etcd-client";
 import { KEYS } from "./keys";
 import type { Ledger } from "./ledger";
+import { slowdown } from "./pace";
 import { Deliveries, type ApplicationPart, type Progress } from "./progress";
 
 const PUT_MS = 2000;
-/** In addition to the pause of a calm `WriteLoad`. Six members share two cores. */
+/** In addition to the pause of a calm `WriteLoad`. */
 const PUT_PAUSE_MS = 150;
 const RESUME_AFTER_MS = 500;
 /** Go's client needs 16 s to leave a frozen server, and renews a lease after a third of its TTL. */
@@ -102,7 +103,7 @@ export class EtcdInstance {
     return {
       range: (request) => client().range(request),
       put: async (request) => {
-        await pause(PUT_PAUSE_MS);
+        await pause(PUT_PAUSE_MS * slowdown.loops);
         const key = Buffer.from(request.key!).toString();
         const calledAt = performance.now();
         try {

@@ -4,6 +4,7 @@ import { prefix, type Informer, type QuorateClient, type Session } from "@quorat
 import { incrementUnderLock, isOutage, type LockedCounter } from "../../consistency/workloads/lock-contender";
 import { KEYS } from "./keys";
 import type { Ledger } from "./ledger";
+import { slowdown } from "./pace";
 import { Deliveries, type ApplicationPart, type Progress } from "./progress";
 
 /** The pause between two steps of each loop. It leaves CPU time for the cluster. */
@@ -71,10 +72,12 @@ export class Instance {
       for (let step = 0; ; step += 1) {
         try {
           await part.attempt(() => call(step));
+          await pause(STEP_EVERY_MS * slowdown.loops);
         } catch (error) {
           if (!isOutage(error)) throw error;
+          // This pause counts as waiting, so it is the same for every cluster.
+          await pause(STEP_EVERY_MS);
         }
-        await pause(STEP_EVERY_MS);
       }
     };
     this.#run(part, loop());

@@ -1,6 +1,7 @@
 import { prefix, type QuorateClient } from "@quorate/client";
 
 import { KEYS } from "./keys";
+import { slowdown } from "./pace";
 import { Deliveries, type Progress } from "./progress";
 
 /**
@@ -14,7 +15,7 @@ const CALL_EVERY_MS = 250;
  * CPU with them.
  */
 const steps = new Set<() => void>();
-setInterval(() => steps.forEach((step) => step()), CALL_EVERY_MS).unref();
+let timer: NodeJS.Timeout | undefined;
 
 export interface ProbeCalls {
   readonly put: (key: string, value: string) => Promise<unknown>;
@@ -51,6 +52,7 @@ export class Probe implements Disposable {
       ]);
     };
     steps.add(this.#step);
+    timer ??= setInterval(() => steps.forEach((step) => step()), CALL_EVERY_MS * slowdown.probes).unref();
   }
 
   [Symbol.dispose](): void {
