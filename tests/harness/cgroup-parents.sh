@@ -37,12 +37,11 @@ until lists_controllers "$parent/cgroup.subtree_control"; do
     parent="${parent%/*}"
     continue
   fi
-  # The root of a container is an ordinary cgroup, and only those have a type. Its processes must make way, as for Docker in Docker.
-  if [[ -e $root/cgroup.type ]]; then
-    mkdir -p $root/init
-    # A process may end before it is moved.
-    for pid in $(<$root/cgroup.procs); do echo "$pid" 2>/dev/null >$root/init/cgroup.procs || true; done
-  fi
+  # The root of a container is an ordinary cgroup, and only those have a type. The root of the machine is left alone.
+  [[ -e $root/cgroup.type ]] || fail "enable these controllers in $root/cgroup.subtree_control: $*"
+  # The container's processes must make way, as for Docker in Docker. One may end before it is moved.
+  mkdir -p $root/init
+  for pid in $(<$root/cgroup.procs); do echo "$pid" 2>/dev/null >$root/init/cgroup.procs || true; done
   echo "${controllers[*]/#/+}" >$root/cgroup.subtree_control || fail "$root can't enable these controllers: $*"
 done
 echo "unified $parent"
