@@ -35,8 +35,8 @@ export interface PutResult {
 export interface RangeResult {
   readonly header: ResponseHeader;
   /**
-   * The revision whose state was read: the option `revision`, or else the store's revision. To miss no change,
-   * watch from the following revision. `header.revision` is always the store's.
+   * The revision whose state was read: the option `revision`, or else the store's revision. To miss no
+   * change, watch from the following revision. `header.revision` is always the store's.
    */
   readonly revision: number;
   readonly keyValues: readonly KeyValue[];
