@@ -223,8 +223,8 @@ function isHealthy(member: NodeStatus, members: readonly NodeStatus[]): boolean 
 
 /**
  * Returns true if the members' data differ, and no majority has decided whose are corrupt. The alarm CORRUPT
- * then names member 0. A lagging member may not have applied the alarm yet, so it also counts if a member that
- * is further ahead has it.
+ * then names member 0. A lagging member may not have applied the alarm yet, so it also counts if a member
+ * that is further ahead has it.
  */
 function isDisputed({ appliedIndex }: NodeStatus, members: readonly NodeStatus[]): boolean {
   return members.some((other) => other.appliedIndex >= appliedIndex && hasCorruptAlarm(other, 0n));

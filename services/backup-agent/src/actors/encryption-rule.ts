@@ -2,7 +2,8 @@
  * The settings that decide whether backups may be stored unencrypted. Backups hold all data, including
  * Kubernetes Secrets, so they go to S3 without an encryption key only if the operator allows that. An
  * unencrypted backup chain that already exists in the target is continued, because an upgrade must not stop
- * the backups. A directory needs no key, but once its backups are encrypted, a forgotten key must not end that.
+ * the backups. A directory needs no key, but once its backups are encrypted, a forgotten key must not end
+ * that.
  */
 import { isRemoteTarget, type BackupCatalog, type BackupKey } from "@quorate/backup";
 

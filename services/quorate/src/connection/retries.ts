@@ -44,8 +44,8 @@ export async function forEachConcurrently<T>(
 }
 
 /**
- * Throws within the command's timeout if the cluster has no quorum. Call this before a job that reads the range
- * with `withRetries`, which would retry for minutes before it fails. Other errors are left to the job.
+ * Throws within the command's timeout if the cluster has no quorum. Call this before a job that reads the
+ * range with `withRetries`, which would retry for minutes before it fails. Other errors are left to the job.
  *
  * The probe is a linearizable read of the range's first key. So it needs no permission that the job doesn't
  * need, and the size of the range doesn't matter.

@@ -112,7 +112,9 @@ class GatewaySearch {
     this.#endIfComplete();
   }
 
-  /** If true, the member list doesn't tell how many gateways there are: a member may have several, or none. */
+  /**
+   * If true, the member list doesn't tell how many gateways there are: a member may have several, or none.
+   */
   get #hasStandaloneGateway(): boolean {
     return this.#searchingGateways.values().some(({ isStandalone }) => isStandalone);
   }

@@ -70,8 +70,8 @@ export function missingNamespaces(steps: readonly UndoStep[]): Set<string | unde
 
 /**
  * Returns the undo steps, adjusted for Kubernetes ownership. An object that a controller recreates by itself
- * gets the action "managed". An object whose owner or namespace would be missing gets the action "orphan". Both actions
- * skip the object.
+ * gets the action "managed". An object whose owner or namespace would be missing gets the action "orphan".
+ * Both actions skip the object.
  */
 export function withOwnership(steps: readonly UndoStep[], otherOwners: OtherOwners): UndoStep[] {
   const objectSteps = steps.filter(({ object }) => object !== undefined);

@@ -6,8 +6,9 @@ import { kubernetesObjectOf } from "./kubernetes-objects";
 import { isWrite, type UndoStep } from "./undo-step";
 
 /**
- * Checks that an undo writes no object into a namespace that Kubernetes is deleting. Restoring the namespace's
- * own key in the same undo isn't enough, because the namespace controller may be in the middle of its work.
+ * Checks that an undo writes no object into a namespace that Kubernetes is deleting. Restoring the
+ * namespace's own key in the same undo isn't enough, because the namespace controller may be in the middle of
+ * its work.
  *
  * The check can't see the state of a namespace that is encrypted, or that the user may not read.
  *
