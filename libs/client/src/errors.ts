@@ -35,7 +35,7 @@ const GRPC_CODE_NAMES = [
  * - `FAILED_PRECONDITION`: the cluster's state forbids it, such as a lease id that is taken or a learner that
  *   lags.
  * - `RESOURCE_EXHAUSTED`: a quota refuses it (`QuotaError`), the store is full, the response would be too
- *   large (use `limit` or `list`), or too many calls are pending.
+ *   large (use `limit` or `list`), the request is far too large, or too many calls are pending.
  * - `UNAVAILABLE`: there is no connection, gateway or leader. Reads were repeated until their timeout.
  * - `DEADLINE_EXCEEDED`: no response came in time.
  * - `CANCELLED`: the signal was aborted, or the client was closed.

@@ -111,12 +111,18 @@ export function declareRollingUpgrades(release: ReleasedBuild): void {
     const { flags, dataDir } = members.planOf("m3");
     stallSyncs(dataDir, { part: "member/raft" });
     members.replan("m3", { flags, environment: diskFaultsEnvironment(dirname(dataDir)) });
+    // With this timeout m2 stays the leader while m1 restarts, so m1 applies the entries of version 1. Without
+    // a leader, m1 would campaign at its start.
+    const longTimeout = "--election-timeout=20000";
+    const usualPlan = members.planOf("m2");
+    members.replan("m2", { flags: [...usualPlan.flags, longTimeout] });
     members.startInitialMembers();
     for (const name of ["m1", "m2"]) await operator.write(name);
     await members.kill("m3");
+    await operator.moveLeaderTo("m2");
+    members.replan("m2", { flags: usualPlan.flags });
 
-    // With this timeout m1 begins no election, so it applies the entries of version 1.
-    await upgrade(cluster, "m1", () => operator.write("m2"), "--election-timeout=20000");
+    await upgrade(cluster, "m1", () => operator.write("m2"), longTimeout);
     for (const letter of "ab")
       await operator.client("m1").put({ key: Buffer.from("large"), value: Buffer.from(letter.repeat(5000)) });
     expect(await versionAt(cluster, "m1")).toBe("1");

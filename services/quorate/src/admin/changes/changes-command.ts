@@ -230,7 +230,7 @@ async function* readChangesFromSnapshot(context: RunContext): AsyncGenerator<Pas
     throw new CommandError(`Revision ${span.until} is compacted. Give a later --until, or leave it out.`);
   printToStderr(
     context,
-    `Comparing revision ${span.after} of the snapshot with revision ${span.until} of the cluster, key by key. etcd records no times.`,
+    `Comparing revision ${span.after} of the snapshot with revision ${span.until} of the cluster, key by key. A snapshot has no times.`,
   );
   let comparedKeyCount = 0;
   yield* snapshotWrites(snapshot, span, selection, client, (count) => {
