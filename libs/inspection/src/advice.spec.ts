@@ -1,4 +1,5 @@
 import {
+  alarmProblem,
   backupLagText,
   backupProblems,
   leaderlessCopyProblem,
@@ -129,4 +130,9 @@ describe("backups", () => {
       { state: "warning", text, remedy: expect.stringContaining("`quorate backup list`") },
     ]);
   });
+});
+
+it("the alarm CORRUPT for member 0 advises a removal, because no machine has that member", () => {
+  expect(alarmProblem("CORRUPT", "0").remedy).toContain("quorate member remove");
+  expect(alarmProblem("CORRUPT", "a0").remedy).toContain("quorate member recover");
 });

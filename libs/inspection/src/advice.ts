@@ -101,6 +101,14 @@ export function alarmProblem(
   memberId: string,
   { hasLeader, hasAutoHeal }: RemedyContext = { hasLeader: true, hasAutoHeal: undefined },
 ): Problem {
+  if (type !== "NOSPACE" && /^0+$/.test(memberId))
+    return {
+      subject: "data",
+      state: "error",
+      text: "the members' data differ, and no majority agrees, so writes are refused",
+      remedy:
+        "Start all members, so that a majority can decide. Otherwise compare their data, remove the wrong member with `quorate member remove`, and run `quorate alarm disarm`.",
+    };
   const repairAdvice =
     hasAutoHeal === true
       ? "It heals itself when it starts again, once the others are a healthy majority."

@@ -297,7 +297,7 @@ export class RaftNode {
         clock,
         logger,
         view,
-        onMismatch: (verdict, why) => this.#corruptionMonitor.handleVerdict(verdict, why),
+        onVerdict: (verdict, why) => this.#corruptionMonitor.handleVerdict(verdict, why),
       },
     );
     this.#corruptionMonitor.opened(position);

@@ -48,7 +48,7 @@ function comparison(hashes: ReadonlyMap<MemberId, number>, compactRevision = () 
           position,
         } as unknown as NodeView;
       },
-      onMismatch: (verdict) => verdicts.push(verdict),
+      onVerdict: (verdict) => verdicts.push(verdict),
     },
   );
   const run = (milliseconds: number): void => {

@@ -111,8 +111,8 @@ export function declareRollingUpgrades(release: ReleasedBuild): void {
     const { flags, dataDir } = members.planOf("m3");
     stallSyncs(dataDir, { part: "member/raft" });
     members.replan("m3", { flags, environment: diskFaultsEnvironment(dirname(dataDir)) });
-    // With this timeout m2 stays the leader while m1 restarts, so m1 applies the entries of version 1. Without
-    // a leader, m1 would campaign at its start.
+    // With this timeout m2 stays the leader while m1 restarts, so m1 applies the entries of version 1.
+    // Without a leader, m1 would campaign at its start.
     const longTimeout = "--election-timeout=20000";
     const usualPlan = members.planOf("m2");
     members.replan("m2", { flags: [...usualPlan.flags, longTimeout] });

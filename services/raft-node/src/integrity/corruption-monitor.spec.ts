@@ -153,17 +153,28 @@ describe("CorruptionMonitor", () => {
     expect(bench.corrupt).toEqual([B]);
   });
 
-  it("raises a disarmed alarm again if the member that differs still runs, and only then", () => {
+  it("raises a disarmed alarm again at once, until a member is removed", () => {
     const bench = new Bench().apply();
     bench.hear(B, 1, 99);
     bench.tick(4000);
     expect(bench.corrupt).toEqual([0n]);
     bench.alarms = [];
+    bench.tick();
+    expect(bench.corrupt).toEqual([0n]);
+    bench.monitor.membershipApplied([B]);
+    bench.alarms = [];
     bench.tick(4000);
     expect(bench.corrupt).toEqual([]);
-    bench.hear(B, 1, 99);
-    bench.tick(4000);
+  });
+
+  it("clears the alarm for member 0 once a check finds all members equal", () => {
+    const bench = new Bench().apply();
+    bench.monitor.handleVerdict({ kind: "undecided" }, WHY);
+    bench.tick();
     expect(bench.corrupt).toEqual([0n]);
+    bench.monitor.handleVerdict({ kind: "equal" }, WHY);
+    bench.tick();
+    expect(bench.corrupt).toEqual([]);
   });
 
   it("raises the alarm for a member that has reported its own corruption, also under a later leader", () => {

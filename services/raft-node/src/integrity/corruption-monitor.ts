@@ -63,12 +63,11 @@ export class CorruptionMonitor {
   /**
    * The state of a hash mismatch between members:
    *
-   * - "stopped": no majority agrees, so writes must stop.
-   * - "raised": the alarm that stops writes was proposed. If an operator disarms it, the next mismatch raises
-   *   it again.
+   * - "stopped": no majority agrees, so writes must stop. A disarmed alarm is raised again, until a member is
+   *   removed.
    * - "settled": a majority agrees.
    */
-  #mismatchState: "none" | "stopped" | "raised" | "settled" = "none";
+  #mismatchState: "none" | "stopped" | "settled" = "none";
   #removedMembers: readonly MemberId[] = [];
   /** The members that had a CORRUPT alarm at the last tick. */
   #membersWithAlarm: readonly bigint[] = [];
@@ -118,11 +117,15 @@ export class CorruptionMonitor {
   }
 
   /**
-   * Forgets the corruption of removed members.
+   * Forgets the corruption of removed members, and a mismatch that they may have caused.
    *
    * @param removed The ids of all removed members. These ids are never used again.
    */
   membershipApplied(removed: readonly MemberId[]): void {
+    if (removed.length > this.#removedMembers.length && this.#mismatchState === "stopped") {
+      this.#mismatchState = "none";
+      this.#comparison.reset();
+    }
     this.#removedMembers = removed;
     for (const member of removed) this.#corruptMembers.delete(member);
   }
@@ -130,6 +133,7 @@ export class CorruptionMonitor {
   /** On the leader, handles the result of comparing the hashes of all members. */
   handleVerdict(verdict: HashVerdict, why: string): void {
     if (verdict.kind === "undecided") this.#stopWrites(why);
+    if (verdict.kind === "equal" && this.#mismatchState === "stopped") this.#mismatchState = "settled";
     if (verdict.kind !== "minority") return;
     this.#mismatchState = "settled";
     for (const member of verdict.members) {
@@ -264,8 +268,7 @@ export class CorruptionMonitor {
   }
 
   #stopWrites(why: string): void {
-    const hasAlarm = this.#isProposing || this.#corruptAlarmMemberIds().includes(HASH_DISPUTE_MEMBER_ID);
-    if (this.#mismatchState === "stopped" || (this.#mismatchState === "raised" && hasAlarm)) return;
+    if (this.#mismatchState === "stopped") return;
     this.#mismatchState = "stopped";
     this.dependencies.logger.error("members differ, and no majority agrees: writes are stopped", { why });
   }
@@ -294,7 +297,6 @@ export class CorruptionMonitor {
         .filter((id) => this.#isAlarmObsolete(id, raft))
         .map((id) => alarmRequest("deactivate", id)),
     ];
-    if (this.#mismatchState === "stopped") this.#mismatchState = "raised";
     if (requests.length > 0) this.#propose(raft.term, requests);
   }
 

@@ -28,7 +28,7 @@ class Bench {
   role: Role = "leader";
   revision = 10;
 
-  constructor() {
+  constructor(everyMs = 60_000) {
     for (const member of [A, B, C]) {
       this.responses.set(member, { state: 5, history: 6, compactRevision: 2 });
       const transport = this.network.connect(`${member}`);
@@ -49,14 +49,14 @@ class Bench {
       });
     }
     this.check = new HashCheck(
-      { memberId: A, everyMs: 60_000 },
+      { memberId: A, everyMs },
       {
         transport: this.network.connect("check"),
         subjects: SUBJECTS,
         clock: this.time,
         logger: SILENT_LOGGER,
         view: () => this.#view(),
-        onMismatch: (verdict) => void this.verdicts.push(verdict),
+        onVerdict: (verdict) => void this.verdicts.push(verdict),
       },
     );
   }
@@ -78,10 +78,13 @@ class Bench {
 describe("HashCheck", () => {
   afterEach(() => jest.restoreAllMocks());
 
-  it("reports nothing while all hashes are equal", () => {
+  it("reports that all hashes are equal", () => {
     const bench = new Bench();
     bench.run(130_000);
-    expect([bench.check.completedChecks, bench.verdicts]).toEqual([2, []]);
+    expect([bench.check.completedChecks, bench.verdicts]).toEqual([
+      2,
+      [{ kind: "equal" }, { kind: "equal" }],
+    ]);
   });
 
   it.each<[string, keyof Responses]>([
@@ -101,6 +104,16 @@ describe("HashCheck", () => {
     bench.run(20 * 60_000);
     expect(bench.verdicts).toContainEqual({ kind: "undecided" });
     expect(bench.verdicts).not.toContainEqual(expect.objectContaining({ kind: "minority" }));
+  });
+
+  it("repeats a check that has decided nothing after a minute", () => {
+    const bench = new Bench(600_000);
+    Object.assign(bench.responses.get(B)!, { state: 98 });
+    Object.assign(bench.responses.get(C)!, { state: 99 });
+    bench.run(601_000);
+    bench.responses.get(C)!.state = 5;
+    bench.run(61_000);
+    expect(bench.verdicts).toEqual([{ kind: "undecided" }, { kind: "minority", members: [B] }]);
   });
 
   it("does not compare histories that begin elsewhere", () => {

@@ -27,6 +27,8 @@ const HASH_TIMEOUT_MS = 15 * 60_000;
  */
 const STARTUP_CHECK_TIMEOUT_MS = 10_000;
 const STARTUP_CHECK_RETRY_MS = 2000;
+/** While members differ and no majority agrees, writes are stopped. So the check is repeated this soon. */
+const UNDECIDED_CHECK_RETRY_MS = 60_000;
 const NOTHING_COMPARED_MESSAGE = "the corruption check compared nothing: fewer than two members gave a hash";
 
 /**
@@ -52,8 +54,8 @@ export class HashCheck {
       readonly clock: Clock;
       readonly logger: Logger;
       readonly view: () => NodeView;
-      /** Called when a comparison finds different hashes. */
-      readonly onMismatch: (verdict: HashVerdict, why: string) => void;
+      /** Called when a comparison finds different hashes, or equal ones at all members. */
+      readonly onVerdict: (verdict: HashVerdict, why: string) => void;
     },
   ) {
     this.#nextCheckAt = dependencies.clock.now() + (options.everyMs ?? Infinity);
@@ -107,7 +109,7 @@ export class HashCheck {
   }
 
   #startCheck(range: HashRange): void {
-    const { logger, view, onMismatch } = this.dependencies;
+    const { logger, view, clock, onVerdict } = this.dependencies;
     const { incoming, learners } = view().raft.configuration;
     this.#isRunning = true;
     this.#compare(
@@ -119,11 +121,13 @@ export class HashCheck {
         this.#completedChecks += 1;
         const logFields = { revision: range.revision, unchecked: unchecked.map(hexId).join(" ") };
         if (!isCompared) return logger.info(NOTHING_COMPARED_MESSAGE, logFields);
-        if (verdict.kind === "equal")
-          return logger.info("all compared members hold the same key-values", logFields);
-        logger.error("members hold different key-values", { ...logFields, verdict: verdict.kind });
+        if (verdict.kind === "equal") logger.info("all compared members hold the same key-values", logFields);
+        else logger.error("members hold different key-values", { ...logFields, verdict: verdict.kind });
+        if (verdict.kind === "undecided")
+          this.#nextCheckAt = Math.min(this.#nextCheckAt, clock.now() + UNDECIDED_CHECK_RETRY_MS);
         // If this member no longer leads, the new leader repeats the comparison.
-        if (view().raft.role === "leader") onMismatch(verdict, describeMismatch(range));
+        const isConclusive = verdict.kind !== "equal" || unchecked.length === 0;
+        if (isConclusive && view().raft.role === "leader") onVerdict(verdict, describeMismatch(range));
       },
     );
   }
