@@ -50,9 +50,9 @@ export interface Observations {
    * copied disk).
    */
   readonly safeUrls: readonly string[] | undefined;
-  /** The addresses of former members at which the cluster that a recovery has replaced still runs. */
+  /** The addresses of former members at which a cluster that a recovery has replaced still runs. */
   readonly predecessorUrls: readonly string[];
-  /** True if that cluster runs at an address that this member has left. This member is then a clone. */
+  /** True if such a cluster runs at an address that this member has left. This member is then a clone. */
   readonly isRecoveredClone: boolean;
 }
 
@@ -112,10 +112,11 @@ function observePredecessor({
   record: { addresses },
   responses,
 }: ReviewInput): Pick<Observations, "predecessorUrls" | "isRecoveredClone"> {
-  const [replacedCluster] = lineage.ancestors;
-  const brokerCluster = replacedCluster && flags.brokerClusterName(cluster, replacedCluster.clusterId);
-  const urls = successfulProbes(responses.serverInfos).flatMap((info) =>
-    info.brokerCluster === brokerCluster ? info.url : [],
+  const replacedBrokers = lineage.ancestors.map(({ clusterId }) =>
+    flags.brokerClusterName(cluster, clusterId),
+  );
+  const urls = successfulProbes(responses.serverInfos).flatMap(({ url, brokerCluster }) =>
+    replacedBrokers.includes(brokerCluster) ? url : [],
   );
   return {
     predecessorUrls: urls.filter((url) => addresses.formerPeers?.includes(url)),

@@ -31,6 +31,15 @@ describe("a running member of a successor", () => {
       expect(seeing(moved, "m3", "stranger").urlsToAnnounceTo).toEqual(["http://m3"]);
     });
 
+    it("does so also after a second recovery", () => {
+      const lineage = { clusterId: 0x19n, ancestors: [{ clusterId: 9n }, REPLACED_ANCESTOR] };
+      const review = reviewInCluster(lineage, {
+        record: moved,
+        responses: { serverInfos: [serverInfo("m3")] },
+      });
+      expect(review.urlsToAnnounceTo).toEqual(["http://m3"]);
+    });
+
     it("never does so once it has seen its original, even while that restarts", () => {
       const review = seeing(moved, "m3", "old");
       const laterReview = seeing(recordAfter(review, moved), "m3");

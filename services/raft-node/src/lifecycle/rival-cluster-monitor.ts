@@ -307,6 +307,7 @@ export class RivalClusterMonitor implements Disposable {
     const seesOtherCluster =
       this.otherCluster !== undefined ||
       this.#otherBrokersSeenSince !== undefined ||
+      this.#lastReview.urlsToAnnounceTo !== undefined ||
       (host.callers?.().length ?? 0) > 0;
     const hasLeaderAndNoRivalSigns =
       hasLeader && !seesOtherCluster && host.hasCloneAnnouncedItself?.() !== true;
