@@ -103,7 +103,8 @@ export function planFailover(
       "Warning: an earlier failover was ordered here. If it serves behind a broken link, this one replaces it, and its writes until now are lost.",
     membership.configuration.incomingObject !== undefined &&
       "Warning: this cluster has a witness, so half of its voters take over by themselves. If this site has not, the other one has probably " +
-        "claimed the witness, and has served alone since. `quorate witness` tells.",
+        "claimed the witness, and has served alone since. `quorate witness` tells. " +
+        `A site that still runs shows in the witness within ${FRESH_NOTE_MS / 1000} s of its loss, and a failover is refused from then on.`,
     ...describeDataLoss(sourceReport, survey, now),
     `The revision jumps. ${RECOVERY_EFFECTS_TEXT}`,
     "If the other site still runs, both sites take writes and give out locks until they meet. That is a split brain, which you must then resolve.",
