@@ -115,12 +115,12 @@ export function declareRollingUpgrades(release: ReleasedBuild): void {
     // Without a leader, m1 would campaign at its start.
     const longTimeout = "--election-timeout=20000";
     const usualPlan = members.planOf("m2");
-    members.replan("m2", { flags: [...usualPlan.flags, longTimeout] });
+    members.replan("m2", { ...usualPlan, flags: [...usualPlan.flags, longTimeout] });
     members.startInitialMembers();
     for (const name of ["m1", "m2"]) await operator.write(name);
     await members.kill("m3");
     await operator.moveLeaderTo("m2");
-    members.replan("m2", { flags: usualPlan.flags });
+    members.replan("m2", usualPlan);
 
     await upgrade(cluster, "m1", () => operator.write("m2"), longTimeout);
     for (const letter of "ab")
