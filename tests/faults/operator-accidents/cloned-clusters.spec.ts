@@ -155,8 +155,10 @@ describe("a member that has only moved", () => {
     members.start("m4", "--moved-from", members.planOf("m3").peerUrl);
     const write = await operator.write("m4");
     start(cluster, "m1", "m2");
-    await operator.untilConverged(["m4", "m1", "m2"]);
-    expect((await operator.untilListed("m1")).keys).toContain(write.key);
+    for (const name of ["m1", "m2"]) {
+      await operator.untilStored(name, write);
+      expect((await operator.untilListed(name)).keys).toContain(write.key);
+    }
   });
 });
 
