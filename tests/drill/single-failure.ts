@@ -9,6 +9,12 @@ import { logToJournal } from "./application/progress";
  */
 export const FAULT_MIN_MS = 12_000;
 
+/**
+ * How long the checks of a measured fault wait. They poll over new TLS connections and start commands, which
+ * would take the processors from the cluster while it fails over.
+ */
+const CHECKS_BEGIN_AFTER_MS = 5000;
+
 /** The failure of one process or machine, while it is being measured. */
 export interface SingleFailure {
   readonly clients: ExtraClients;
@@ -34,7 +40,8 @@ export async function injectFault(
   logToJournal("The fault begins.");
   const from = performance.now();
   await cause();
-  await Promise.all([meanwhile(), pause(failure === undefined ? 0 : FAULT_MIN_MS)]);
+  if (failure === undefined) await meanwhile();
+  else await Promise.all([pause(CHECKS_BEGIN_AFTER_MS).then(meanwhile), pause(FAULT_MIN_MS)]);
   if (failure !== undefined) failure.period = { from, to: performance.now() };
   logToJournal("The fault ends.");
   await repair();

@@ -3,7 +3,7 @@
  *
  * Clients leave a failed process and don't come back. So after a few events, the next fault might hit a
  * process that none of the application's own clients uses, and prove nothing. These clients are new, and are
- * spread over all machines.
+ * spread over the machines that a fault may hit.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { QuorateClient } from "@quorate/client";
@@ -55,9 +55,13 @@ export class ExtraClients implements AsyncDisposable {
 
   /** Returns when all clients work, and hold their locks, sessions and jobs. */
   async start(): Promise<void> {
-    const { machines } = this.installation;
+    const { machines: allMachines, voters } = this.installation;
+    // No single failure hits a standby, so the clients of one stand for those of the others.
+    const standby = allMachines.filter((machine) => !voters.includes(machine)).slice(0, 1);
+    const machines = [...voters, ...standby];
+    const libraryClients = LIBRARY_CLIENTS - (LIBRARY_CLIENTS % machines.length);
     await Promise.all(machines.map((machine) => this.#startEtcdClient(machine)));
-    for (let index = 0; index < LIBRARY_CLIENTS; index += 1)
+    for (let index = 0; index < libraryClients; index += 1)
       await Promise.all([
         this.#startLibraryClient(machines[index % machines.length]!),
         pause(CLIENT_STAGGER_MS),

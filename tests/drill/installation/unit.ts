@@ -60,7 +60,9 @@ export class Unit {
    * @param flags Further flags, for this start only.
    */
   start(...flags: readonly string[]): void {
-    this.#process.replan({ command: this.machine.host.inside([...this.command(), ...flags]) });
+    // An agent's verifications come in bursts, which would otherwise compete with members of other machines.
+    const priority = this.service === "backup-agent" ? ["nice"] : [];
+    this.#process.replan({ command: this.machine.host.inside([...priority, ...this.command(), ...flags]) });
     this.#process.start();
   }
 
