@@ -57,7 +57,8 @@ export const GATEWAY_SETTINGS = {
   ...MEMORY_SETTINGS,
   requestTimeoutMs: {
     schema: integer(100, 600_000),
-    description: "Longest time that a request may take, even if its client would wait longer. Locks, campaigns, hashes and physical compactions may take longer",
+    description:
+      "Longest time that a request may take, even if its client would wait longer. Locks, campaigns, hashes and physical compactions may take longer",
     unit: "ms",
     default: 7000,
   },
