@@ -38,10 +38,14 @@ export class SecuredMembers implements OperatedCluster, AsyncDisposable {
 
   /** Lets all members use a broker that runs already, instead of their own. */
   useBroker(url: string): void {
-    for (const { name, flags, environment, natsUrl } of this.members.plans)
+    // Such a member refuses restrictions for peers, because they would have no effect.
+    const isDropped = (arg: string, index: number, all: readonly string[]): boolean =>
+      /^--(listen-nats-url|peer-trusted-ca-file|peer-client-cert-auth)/.test(arg) ||
+      all[index - 1] === "--listen-nats-url";
+    for (const { name, flags, environment } of this.members.plans)
       this.members.replan(name, {
         environment,
-        flags: [...flags.filter((arg) => !["--listen-nats-url", natsUrl].includes(arg)), `--nats-url=${url}`],
+        flags: [...flags.filter((...args) => !isDropped(...args)), `--nats-url=${url}`],
       });
   }
 
