@@ -54,7 +54,7 @@ export function vacatedUrls({ vacated = [] }: Addresses): string[] {
 /**
  * Whether this member's data may be a clone: a copy of a disk from a cluster that still runs. A clone can't
  * be told from a member that has moved to a new address. So this is true after any member has changed its
- * address, until `stillVacated` lets the former address go.
+ * address, until `stillVacated` removes the former address.
  */
 export function mayBeClone({ vacated = [] }: Addresses): boolean {
   return vacated.length > 0;

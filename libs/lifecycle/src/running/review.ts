@@ -187,8 +187,9 @@ function pruneRecord(member: RunningMember, observations: Observations): RecordC
   const { addresses } = record;
   const changes: RecordChange[] = [];
   // A peer from before the recovery is removed from `formerPeers` once it is in the member list again. The
-  // broker then dials it like any member, and stops dialing it if an operator removes it later. A clone
-  // forgets all of them. They belong to its original, which must not be told later that it is replaced.
+  // broker then dials it like any member, and stops dialing it if an operator removes it later.
+  // A clone removes all former peers, because they are members of the original cluster. If it announced its
+  // address to them, they would treat it as their successor.
   const formerPeers = addresses.formerPeers?.filter(
     (url) => !observations.isRecoveredClone && !members.some(({ peerUrls }) => peerUrls.includes(url)),
   );

@@ -23,10 +23,9 @@ export function warnOfOpenPeerUrl(
   { acceptsPeers, isAuthEnabled, clock, logger }: OpenPeerUrlDependencies,
 ): Disposable | undefined {
   if (options.namesPeerUrls || !locksPeerUrlsWhileAlone(options)) return undefined;
-  let hasWarned = false;
   const timer = setAlignedInterval(clock, CHECK_INTERVAL_MS, () => {
-    if (hasWarned || !acceptsPeers() || (admitsLocalUsers(options) && !isAuthEnabled())) return;
-    hasWarned = true;
+    if (!acceptsPeers() || (admitsLocalUsers(options) && !isAuthEnabled())) return;
+    timer.cancel();
     logger.warn(
       "INSECURE: the default peer URL is unlocked for other members, so every user of this machine can act as a member without a login",
       {

@@ -159,9 +159,9 @@ export class LeaderLossDetector {
           this.#onLeaderLost(currentLeader, "the broker knows of nobody who receives for it");
         else if (this.#hadDirectConnection && !peers.hasDirectConnection(currentLeader.leader))
           this.#onLeaderLost(currentLeader, "its direct connection has closed, and it sends no heartbeats");
+        // If the connection closes later, this member has closed it, because the leader is silent.
+        this.#hadDirectConnection = false;
       }
-      // A connection that closes later was given up by this member, because the leader is silent.
-      if (this.#lastHeartbeatAt < now) this.#hadDirectConnection = false;
       // Keep checking the leader. If the leader comes back before an election, no leadership change would
       // restart the checks.
       this.#scheduleCheck(this.#heartbeatLateAfterMs);

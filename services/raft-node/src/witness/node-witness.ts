@@ -238,11 +238,11 @@ export class NodeWitness {
     this.changes.tick();
     const { witness } = this.#membership;
     if (witness === undefined) return;
-    if (this.dependencies.status().leader !== undefined) this.#leaderSeenAt = this.dependencies.wallClock();
+    const status = this.dependencies.status();
+    if (status.leader !== undefined) this.#leaderSeenAt = this.dependencies.wallClock();
     this.#progressNotes.tick(witness.formerObjects.at(-1));
     this.#reportFault();
-    if (mayDeleteFormerObjects(witness, this.dependencies.status()))
-      this.#formerObjectCleaner.delete(witness.formerObjects);
+    if (mayDeleteFormerObjects(witness, status)) this.#formerObjectCleaner.delete(witness.formerObjects);
   }
 
   /**
