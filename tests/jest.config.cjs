@@ -65,6 +65,9 @@ function projectOf(displayName, directory) {
       rootDir: root,
       roots: [join(root, directory)],
       testMatch,
+      ...(directory === "services/quorate" && {
+        setupFilesAfterEnv: [join(__dirname, "empty-working-directory.cjs")],
+      }),
       ...wholeRunHooks(directory),
     },
   ];
