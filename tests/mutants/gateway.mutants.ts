@@ -46,7 +46,7 @@ export const GATEWAY_MUTANTS: readonly Mutant[] = [
     name: "deposed-write-retried",
     breaks: "a write that a deposed leader did not answer is never sent again",
     file: "services/kv-gateway/src/routing/proposer.ts",
-    find: "      this.inFlight.delete(batch);\n      this.#failWithUnknownOutcome(batch, undefined);",
+    find: '      this.inFlight.delete(batch);\n      this.#failWithUnknownOutcome(batch, isDeposed ? undefined : "timeout-connection-lost");',
     replace: "      this.inFlight.delete(batch);\n      this.#requeue(batch);",
     suites: ["simulation", "unit:kv-gateway/proposer"],
   },

@@ -165,7 +165,7 @@ export class ScriptedNode {
   }
 
   /** Publishes its leader notice. */
-  announce(): void {
+  announce(reconnects = 0): void {
     const { transport, subjects } = this.dependencies;
     const { term, leader } = this;
     transport.publish(
@@ -175,6 +175,7 @@ export class ScriptedNode {
         term,
         leader,
         member: undefined,
+        reconnects,
         leaderLostAfterMs: 0,
       }),
     );

@@ -21,7 +21,7 @@ function start() {
       gateway: 9n,
       batchesInFlightMax: 2,
       queue: { callsMax: 100, bytesMax: 1 << 20, batchCallsMax: 10, batchBytesMax: 1000 },
-      deposedGraceMs: 1000,
+      lateResponseMs: 1000,
       backOff: { firstMs: 20, maxMs: 500 },
     },
     {

@@ -19,6 +19,8 @@ export interface LeaderNotice extends PeerGossip {
   readonly room?: StoreCapacity | undefined;
   /** True if the leader has no memory for more leases, so that gateways must refuse new leases. */
   readonly isFullOfLeases?: boolean;
+  /** How often the sender has reconnected to a broker since its start. Absent if it never has. */
+  readonly reconnects?: number;
   /**
    * How long the cluster may be without a leader before clients are told. See the function
    * `leaderLostAfterMs`.
@@ -48,6 +50,7 @@ export function encodeLeaderNotice(notice: LeaderNotice): Uint8Array {
     member: member === undefined ? null : memberToWire(member),
     room: storeCapacity ?? null,
     isFullOfLeases: notice.isFullOfLeases || null,
+    reconnects: notice.reconnects || null,
     leaderLostAfterMs: notice.leaderLostAfterMs,
     lineage: lineage === undefined ? [] : [lineage, ...lineage.ancestors].map(identityToWire),
     vacated: notice.vacated?.map(({ memberId, url }) => ({ memberId: wireId(memberId), url })) ?? [],
@@ -75,6 +78,7 @@ export function decodeLeaderNotice(bytes: Uint8Array): LeaderNotice {
     member: message.member ? memberFromWire(message.member) : undefined,
     ...(message.room && { room: storeCapacityFromWire(message.room) }),
     ...(message.isFullOfLeases && { isFullOfLeases: true }),
+    ...(message.reconnects > 0 && { reconnects: message.reconnects }),
     leaderLostAfterMs: message.leaderLostAfterMs,
     ...(message.lineage.length > 0 && { lineage: lineageFromWire(message) }),
     ...(message.vacated.length > 0 && {

@@ -45,6 +45,9 @@ export class LeaderTracker {
   readonly #leaderView = new LeaderView();
   readonly #changeListeners = new Set<() => void>();
   readonly #lossListeners = new Set<() => void>();
+  readonly #reconnectListeners = new Set<() => void>();
+  /** How often each member has reconnected to a broker, from its last notice. */
+  readonly #reconnectsByMember = new Map<MemberId, number>();
   readonly #noticeSubscription: Subscription;
   readonly #brokerStatusSubscription: Subscription;
   readonly #startedAt: Instant;
@@ -142,6 +145,15 @@ export class LeaderTracker {
   }
 
   /**
+   * Calls `listener` when the leader reports that it has reconnected to a broker. Requests to the leader, or
+   * its responses, may have been lost with the old connection.
+   */
+  onLeaderReconnect(listener: () => void): Subscription {
+    this.#reconnectListeners.add(listener);
+    return { unsubscribe: () => void this.#reconnectListeners.delete(listener) };
+  }
+
+  /**
    * Records which leader a node knows. The report may come from a leader notice, or from another message such
    * as a refusal.
    */
@@ -180,7 +192,11 @@ export class LeaderTracker {
     if (notice === undefined) return;
     this.#reportedLostAfterMs = notice.leaderLostAfterMs;
     this.learn(notice);
-    if (notice.sender !== this.#leader?.member || notice.term !== this.#leader.term) return;
+    const { sender, reconnects = 0 } = notice;
+    const hasReconnected = reconnects > (this.#reconnectsByMember.get(sender) ?? reconnects);
+    this.#reconnectsByMember.set(sender, reconnects);
+    if (sender !== this.#leader?.member || notice.term !== this.#leader.term) return;
+    if (hasReconnected) for (const listener of [...this.#reconnectListeners]) listener();
     this.lineage = notice.lineage;
     this.#refuseLeasesUntil =
       notice.isFullOfLeases === true ? this.clock.now() + REFUSE_LEASES_MS : -Infinity;

@@ -11,7 +11,7 @@ const OPTIONS: ProposerOptions = {
   gateway: 0xdeadbeefn,
   batchesInFlightMax: 2,
   queue: { callsMax: 100, bytesMax: 1 << 20, batchCallsMax: 10, batchBytesMax: 1000 },
-  deposedGraceMs: 1000,
+  lateResponseMs: 1000,
   backOff: { firstMs: 20, maxMs: 500 },
 };
 
@@ -264,6 +264,37 @@ describe("Proposer", () => {
     bench.time.advance(2);
     expect(put.seen).toEqual({ code: "timeout-leader-failed", unknown: true });
     expect(other.proposals).toHaveLength(0);
+  });
+
+  it("gives a leader that has reconnected one election timeout to answer the earlier writes", () => {
+    const { bench, proposer, leader } = start();
+    leader.propose = () => undefined;
+    const [earlier, later] = [bench.put("a"), bench.put("b")];
+    proposer.tell(earlier.call);
+    bench.time.advance(500);
+    leader.announce(1);
+    bench.settle();
+    proposer.tell(later.call);
+    bench.time.advance(999);
+    expect(earlier.seen).toBeUndefined();
+    leader.announce(1);
+    bench.time.advance(1500);
+    expect(earlier.seen).toEqual({ code: "timeout-connection-lost", unknown: true });
+    expect(later.seen).toBeUndefined();
+    expect(leader.proposals).toHaveLength(2);
+  });
+
+  it("goes on waiting for the leader when a follower has reconnected", () => {
+    const { bench, proposer, leader, other } = start();
+    leader.propose = () => undefined;
+    const put = bench.put("a");
+    proposer.tell(put.call);
+    bench.settle();
+    other.announce(1);
+    bench.settle();
+    leader.announce();
+    bench.time.advance(2000);
+    expect(put.seen).toBeUndefined();
   });
 
   it.each([

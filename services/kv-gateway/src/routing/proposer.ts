@@ -73,10 +73,10 @@ export interface ProposerOptions {
   readonly batchesInFlightMax: number;
   readonly queue: CallQueueOptions;
   /**
-   * How long a deposed leader may still take to respond after a new leader was elected, in milliseconds. The
-   * wait ends early if the old leader's process is gone or hangs.
+   * How long a leader may still take to respond after it was deposed, or has reconnected to a broker, in
+   * milliseconds. The wait ends early if a deposed leader's process is gone or hangs.
    */
-  readonly deposedGraceMs: number;
+  readonly lateResponseMs: number;
   /** The backoff between a refused batch and the next attempt. It is cut short when a new leader is known. */
   readonly backOff: BackOffOptions;
 }
@@ -100,6 +100,8 @@ interface WriteBatch {
    * be refused too.
    */
   suspectedAt: Instant | undefined;
+  /** True if the leader has reconnected to a broker while this batch was in flight. */
+  hasLeaderReconnected: boolean;
 }
 
 /**
@@ -122,13 +124,13 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
   readonly #writeFencing = new WriteFencing();
 
   readonly #retryTimer: DeadlineTimer;
-  /** Fails the batches of a deposed leader when its time to respond is over. */
-  readonly #deposedLeaderTimer: DeadlineTimer;
+  /** Fails the batches of a deposed or reconnected leader when its time to respond is over. */
+  readonly #lateResponseTimer: DeadlineTimer;
   /** Resumes sending after the wait for a batch that will probably be refused. */
   readonly #refusalWaitTimer: DeadlineTimer;
   /** Sends an extra batch when the batches in flight may be lost: see `LOST_BATCH_MS`. */
   readonly #probeTimer: DeadlineTimer;
-  readonly #leaderChangeSubscription: Subscription;
+  readonly #subscriptions: readonly Subscription[];
   /** The leader that refused the last batch. It gets no batch before `#retryTimer` expires. */
   #refusingLeader: LeaderTerm | undefined;
   /** A leader that restarted during its term. It gets no more batches for that term. */
@@ -156,10 +158,13 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
 
     this.#backOff = new BackOff(options.backOff);
     this.#retryTimer = new DeadlineTimer(clock, () => this.#endBackOff());
-    this.#deposedLeaderTimer = new DeadlineTimer(clock, () => this.#failDeposedLeaderBatches());
+    this.#lateResponseTimer = new DeadlineTimer(clock, () => this.#failLostBatches());
     this.#refusalWaitTimer = new DeadlineTimer(clock, () => this.scheduleSend());
     this.#probeTimer = new DeadlineTimer(clock, () => this.scheduleSend());
-    this.#leaderChangeSubscription = tracker.onChange(() => this.#leaderChanged());
+    this.#subscriptions = [
+      tracker.onChange(() => this.#leaderChanged()),
+      tracker.onLeaderReconnect(() => this.#leaderReconnected()),
+    ];
   }
 
   /** The number of calls in the queue or in flight. */
@@ -185,9 +190,9 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
   }
 
   override close(): void {
-    this.#leaderChangeSubscription.unsubscribe();
+    for (const subscription of this.#subscriptions) subscription.unsubscribe();
     this.#retryTimer.cancel();
-    this.#deposedLeaderTimer.cancel();
+    this.#lateResponseTimer.cancel();
     this.#refusalWaitTimer.cancel();
     this.#probeTimer.cancel();
     super.close();
@@ -255,7 +260,14 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     invariant(calls.every(isUnsent), "a write is sent again only after a definite refusal");
     this.#lastBatchSequence += 1;
     const stamps = this.#writeFencing.stampsForProposal(calls, this.#lastBatchSequence);
-    const batch: WriteBatch = { calls, leader, sentAt: now, stamps, suspectedAt: undefined };
+    const batch: WriteBatch = {
+      calls,
+      leader,
+      sentAt: now,
+      stamps,
+      suspectedAt: undefined,
+      hasLeaderReconnected: false,
+    };
     this.#lastSentAt = batch.sentAt;
     this.begin(batch);
     const subject = subjects.node(batch.leader.member, "propose");
@@ -395,11 +407,16 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
       this.#retryTimer.cancel();
       this.#backOff.reset();
     }
-    const deposedBatches = this.#inFlightBeforeTerm(leader.term);
-    if (deposedBatches.length > 0) this.#deposedLeaderTimer.fireBy(clock.now() + this.options.deposedGraceMs);
+    const deposedBatches = [...this.inFlight].filter((batch) => batch.leader.term < leader.term);
+    if (deposedBatches.length > 0) this.#lateResponseTimer.fireBy(clock.now() + this.options.lateResponseMs);
     for (const member of new Set(deposedBatches.map((batch) => batch.leader.member)))
       this.#failBatchesIfLeaderIsGone(member);
     this.scheduleSend();
+  }
+
+  #leaderReconnected(): void {
+    for (const batch of this.inFlight) batch.hasLeaderReconnected = true;
+    this.#lateResponseTimer.fireBy(this.dependencies.clock.now() + this.options.lateResponseMs);
   }
 
   /**
@@ -409,31 +426,32 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
    */
   #failBatchesIfLeaderIsGone(member: MemberId): void {
     const { transport, subjects, clock } = this.dependencies;
-    const { deposedGraceMs } = this.options;
+    const { lateResponseMs } = this.options;
     const isOverdue = [...this.inFlight].some(
       ({ leader, calls }) =>
-        leader.member === member && clock.now() - calls[0]!.attempt!.sentAt >= deposedGraceMs,
+        leader.member === member && clock.now() - calls[0]!.attempt!.sentAt >= lateResponseMs,
     );
-    const timeoutMs = isOverdue ? deposedGraceMs / 4 : deposedGraceMs;
+    const timeoutMs = isOverdue ? lateResponseMs / 4 : lateResponseMs;
     transport.request(subjects.node(member, "status"), EMPTY_BYTES, { timeoutMs }, ({ kind }) => {
-      if (kind === "no-responders" || (isOverdue && kind === "no-answer"))
-        this.#failDeposedLeaderBatches(member);
+      if (kind === "no-responders" || (isOverdue && kind === "no-answer")) this.#failLostBatches(member);
     });
   }
 
   /**
-   * Fails the batches that were sent to deposed leaders. A deposed leader may never respond, and the callers
-   * shouldn't have to wait until their deadlines.
+   * Fails the batches whose leader was deposed or has reconnected. They may never get a response, and the
+   * callers shouldn't have to wait until their deadlines.
    *
    * @param member If set, only the batches that were sent to this member are failed.
    */
-  #failDeposedLeaderBatches(member?: MemberId): void {
+  #failLostBatches(member?: MemberId): void {
     const { lastKnownLeader } = this.dependencies.tracker;
     if (lastKnownLeader === undefined) return;
-    for (const batch of this.#inFlightBeforeTerm(lastKnownLeader.term)) {
+    for (const batch of [...this.inFlight]) {
+      const isDeposed = batch.leader.term < lastKnownLeader.term;
+      if (!isDeposed && !batch.hasLeaderReconnected) continue;
       if (member !== undefined && batch.leader.member !== member) continue;
       this.inFlight.delete(batch);
-      this.#failWithUnknownOutcome(batch, undefined);
+      this.#failWithUnknownOutcome(batch, isDeposed ? undefined : "timeout-connection-lost");
     }
     this.scheduleSend();
   }
@@ -451,10 +469,6 @@ export class Proposer extends BatchSender<WriteCall, WriteBatch> {
     for (const batch of this.inFlight)
       if (isSameLeader(batch.leader, leader) && batch.sentAt >= lostIfSentBefore) count += 1;
     return count;
-  }
-
-  #inFlightBeforeTerm(term: number): WriteBatch[] {
-    return [...this.inFlight].filter((batch) => batch.leader.term < term);
   }
 }
 

@@ -278,7 +278,7 @@ export class Routing {
         gateway,
         batchesInFlightMax: writeBatchesInFlight,
         queue: this.#queueOptions,
-        deposedGraceMs: electionTimeoutMs,
+        lateResponseMs: electionTimeoutMs,
         backOff: { firstMs: 20, maxMs: 500 },
       },
       { ...this.dependencies, tracker, timeoutCause, answerAs: headerMemberId, newestSeen },

@@ -199,7 +199,7 @@ export class Consensus implements ActorRef<RaftMessage> {
       logger.info("broker connection changed", { status });
       if (status !== "connected") return this.#leaderLossDetector.disconnected();
       this.#leaderLossDetector.reconnected();
-      this.leaderNotices.republish();
+      this.leaderNotices.reconnected();
     });
   }
 

@@ -37,6 +37,15 @@ describe("LeaderNotices", () => {
     expect(first!.leader).toBeUndefined();
   });
 
+  it("counts its reconnects in every later notice", () => {
+    const { notices, gateway, subjects, run } = build(3);
+    notices.start();
+    run();
+    notices.reconnected();
+    gateway.publish(subjects.leader, new Uint8Array(0));
+    expect(run()).toMatchObject([{ reconnects: 1 }, { reconnects: 1 }]);
+  });
+
   it("publishes each change, and answers requests", () => {
     const { notices, gateway, subjects, run } = build(3);
     notices.start();

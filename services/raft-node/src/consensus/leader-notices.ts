@@ -46,6 +46,7 @@ export class LeaderNotices {
   #subscription: Subscription | undefined;
   #getFreeSpace: (() => StoreCapacity) | undefined;
   #isLeaseLimitReached = false;
+  #reconnects = 0;
 
   constructor(
     private readonly options: LeaderNoticesOptions,
@@ -75,10 +76,10 @@ export class LeaderNotices {
   start(): void {
     const { transport, subjects } = this.dependencies;
     this.#subscription = transport.subscribe(subjects.leader, ({ payload, reply }) => {
-      if (payload.length === 0) this.#publish(reply ?? subjects.leader);
+      if (payload.length === 0) this.#publish(reply);
       else this.#receiveNotice(payload);
     });
-    this.#publish(subjects.leader);
+    this.#publish();
     // An empty message asks the other members for their notices.
     transport.publish(subjects.leader, new Uint8Array(0));
   }
@@ -89,7 +90,7 @@ export class LeaderNotices {
 
   leadershipChanged(leadership: { readonly term: Term; readonly leader: MemberId | undefined }): void {
     this.#leadership = leadership;
-    this.#publish(this.dependencies.subjects.leader);
+    this.#publish();
   }
 
   /**
@@ -97,21 +98,22 @@ export class LeaderNotices {
    */
   freeSpaceChanged(freeSpace: () => StoreCapacity): void {
     this.#getFreeSpace = freeSpace;
-    if (this.#leadership.leader === this.options.self.id) this.republish();
+    if (this.#leadership.leader === this.options.self.id) this.#publish();
   }
 
   /** Records whether the cluster has reached its limit of leases. The leader's notices include this flag. */
   setFullOfLeases(isFull: boolean): void {
     this.#isLeaseLimitReached = isFull;
-    if (this.#leadership.leader === this.options.self.id) this.republish();
+    if (this.#leadership.leader === this.options.self.id) this.#publish();
   }
 
-  /** Called after a reconnection, because notices may have been lost meanwhile. */
-  republish(): void {
-    this.#publish(this.dependencies.subjects.leader);
+  /** Tells the gateways that messages may have been lost: this member's notices, and their proposals. */
+  reconnected(): void {
+    this.#reconnects += 1;
+    this.#publish();
   }
 
-  #publish(subject: string): void {
+  #publish(subject = this.dependencies.subjects.leader): void {
     const { term, leader } = this.#leadership;
     const notice = encodeLeaderNotice({
       lineage: this.options.lineage,
@@ -122,6 +124,7 @@ export class LeaderNotices {
       member: this.options.self,
       room: leader === this.options.self.id ? this.#getFreeSpace?.() : undefined,
       isFullOfLeases: this.#isLeaseLimitReached,
+      reconnects: this.#reconnects,
       leaderLostAfterMs: this.dependencies.leaderLostAfterMs(),
     });
     this.dependencies.transport.publish(subject, notice);
