@@ -297,6 +297,7 @@ export class RaftNode {
         clock,
         logger,
         view,
+        isDisputed: () => this.#corruptionMonitor.hasStoppedWrites,
         onVerdict: (verdict, why) => this.#corruptionMonitor.handleVerdict(verdict, why),
       },
     );
@@ -357,7 +358,7 @@ export class RaftNode {
         isWorking: () =>
           (this.isServing || this.#awaitsRecovery) && this.#applyFailureHandler.heldIndex === 0,
         writtenAt: () => dependencies.timeline?.newestWrite.latest,
-        findLiveVoters: (withinMs) => this.#witness.findLiveVoters(withinMs),
+        voterActivity: () => this.#witness.voterActivity,
       },
     );
     this.#witness = new NodeWitness(

@@ -48,6 +48,7 @@ function comparison(hashes: ReadonlyMap<MemberId, number>, compactRevision = () 
           position,
         } as unknown as NodeView;
       },
+      isDisputed: () => false,
       onVerdict: (verdict) => verdicts.push(verdict),
     },
   );

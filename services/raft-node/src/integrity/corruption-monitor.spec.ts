@@ -172,9 +172,31 @@ describe("CorruptionMonitor", () => {
     bench.monitor.handleVerdict({ kind: "undecided" }, WHY);
     bench.tick();
     expect(bench.corrupt).toEqual([0n]);
+    for (const member of [B, C]) bench.hear(member, 1, 10);
     bench.monitor.handleVerdict({ kind: "equal" }, WHY);
     bench.tick();
     expect(bench.corrupt).toEqual([]);
+  });
+
+  it("keeps that alarm if the key-values are equal, but the effect hashes are not", () => {
+    const bench = new Bench().apply();
+    bench.hear(B, 1, 99);
+    bench.tick(4000);
+    bench.monitor.handleVerdict({ kind: "equal" }, WHY);
+    bench.tick();
+    expect(bench.corrupt).toEqual([0n]);
+  });
+
+  it.each([
+    ["raises it again", [SELF, B], [0n]],
+    ["leaves it disarmed if it is the only voter", [SELF], []],
+  ])("as a new leader that has found the alarm for member 0, %s", (_, voters, alarmed) => {
+    const bench = Object.assign(new Bench(), { voters, term: 2 });
+    bench.alarms = [{ type: "corrupt", memberId: 0n }];
+    bench.tick();
+    bench.alarms = [];
+    bench.tick();
+    expect(bench.corrupt).toEqual(alarmed);
   });
 
   it("raises the alarm for a member that has reported its own corruption, also under a later leader", () => {

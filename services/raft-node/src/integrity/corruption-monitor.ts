@@ -63,8 +63,8 @@ export class CorruptionMonitor {
   /**
    * The state of a hash mismatch between members:
    *
-   * - "stopped": no majority agrees, so writes must stop. A disarmed alarm is raised again, until a member is
-   *   removed.
+   * - "stopped": no majority agrees, so writes must stop. A disarmed alarm is raised again, also by a later
+   *   leader, until the members agree or one is removed.
    * - "settled": a majority agrees.
    */
   #mismatchState: "none" | "stopped" | "settled" = "none";
@@ -87,6 +87,11 @@ export class CorruptionMonitor {
    */
   get digest(): EffectDigest | undefined {
     return this.dependencies.view().raft.isStateIntact ? this.#effectHistory.newest : undefined;
+  }
+
+  /** On the leader: whether writes are stopped, because the members differ and no majority agrees. */
+  get hasStoppedWrites(): boolean {
+    return this.#mismatchState === "stopped";
   }
 
   /** On the leader: whether the last hash that `member` has reported equals this member's. */
@@ -122,7 +127,7 @@ export class CorruptionMonitor {
    * @param removed The ids of all removed members. These ids are never used again.
    */
   membershipApplied(removed: readonly MemberId[]): void {
-    if (removed.length > this.#removedMembers.length && this.#mismatchState === "stopped") {
+    if (removed.length > this.#removedMembers.length && this.hasStoppedWrites) {
       this.#mismatchState = "none";
       this.#comparison.reset();
     }
@@ -133,7 +138,9 @@ export class CorruptionMonitor {
   /** On the leader, handles the result of comparing the hashes of all members. */
   handleVerdict(verdict: HashVerdict, why: string): void {
     if (verdict.kind === "undecided") this.#stopWrites(why);
-    if (verdict.kind === "equal" && this.#mismatchState === "stopped") this.#mismatchState = "settled";
+    // Equal key-values settle nothing while the effect hashes differ, which also cover leases and users.
+    if (verdict.kind === "equal" && this.hasStoppedWrites && this.#doAllVotersAgree())
+      this.#mismatchState = "settled";
     if (verdict.kind !== "minority") return;
     this.#mismatchState = "settled";
     for (const member of verdict.members) {
@@ -160,8 +167,13 @@ export class CorruptionMonitor {
     const { raft } = this.dependencies.view();
     const isLeader = raft.role === "leader" && raft.established;
     this.#trackClearedAlarms();
-    if (!isLeader || raft.term !== this.#leaderTerm) this.#resetForTerm(isLeader ? raft.term : undefined);
-    if (!isLeader) return;
+    if (!isLeader) return this.#resetForTerm(undefined);
+    if (raft.term !== this.#leaderTerm) {
+      this.#resetForTerm(raft.term);
+      // The alarm in the log is all that a new leader knows of a mismatch that an earlier one has found.
+      if (this.#membersWithAlarm.includes(HASH_DISPUTE_MEMBER_ID) && raft.configuration.incoming.length > 1)
+        this.#mismatchState = "stopped";
+    }
     this.#resolveDispute(raft, true);
     this.#notifyCorruptMembers();
     this.#adjustAlarms(raft);
@@ -224,6 +236,11 @@ export class CorruptionMonitor {
     this.#consistentMembers.add(from);
   }
 
+  #doAllVotersAgree(): boolean {
+    const { incoming } = this.dependencies.view().raft.configuration;
+    return incoming.every((voter) => voter === this.options.memberId || this.agrees(voter));
+  }
+
   #isMatchIndexBelow(member: MemberId, index: number): boolean {
     return this.dependencies.view().raft.peers.some((peer) => peer.member === member && peer.match < index);
   }
@@ -268,7 +285,7 @@ export class CorruptionMonitor {
   }
 
   #stopWrites(why: string): void {
-    if (this.#mismatchState === "stopped") return;
+    if (this.hasStoppedWrites) return;
     this.#mismatchState = "stopped";
     this.dependencies.logger.error("members differ, and no majority agrees: writes are stopped", { why });
   }
@@ -288,7 +305,7 @@ export class CorruptionMonitor {
     const memberIdsNeedingAlarm: bigint[] = [...this.#corruptMembers.keys()].filter((id) =>
       members.includes(id),
     );
-    if (this.#mismatchState === "stopped") memberIdsNeedingAlarm.push(HASH_DISPUTE_MEMBER_ID);
+    if (this.hasStoppedWrites) memberIdsNeedingAlarm.push(HASH_DISPUTE_MEMBER_ID);
     const requests = [
       ...memberIdsNeedingAlarm
         .filter((id) => !alarmedIds.includes(id))

@@ -27,6 +27,7 @@ class Bench {
   readonly check: HashCheck;
   role: Role = "leader";
   revision = 10;
+  isDisputed = false;
 
   constructor(everyMs = 60_000) {
     for (const member of [A, B, C]) {
@@ -56,7 +57,11 @@ class Bench {
         clock: this.time,
         logger: SILENT_LOGGER,
         view: () => this.#view(),
-        onVerdict: (verdict) => void this.verdicts.push(verdict),
+        isDisputed: () => this.isDisputed,
+        onVerdict: (verdict) => {
+          this.isDisputed = verdict.kind === "undecided";
+          this.verdicts.push(verdict);
+        },
       },
     );
   }
@@ -104,6 +109,13 @@ describe("HashCheck", () => {
     bench.run(20 * 60_000);
     expect(bench.verdicts).toContainEqual({ kind: "undecided" });
     expect(bench.verdicts).not.toContainEqual(expect.objectContaining({ kind: "minority" }));
+  });
+
+  it("checks at once if it finds writes stopped, also with the periodic check turned off", () => {
+    const bench = new Bench(Infinity);
+    bench.isDisputed = true;
+    bench.run(2000);
+    expect(bench.verdicts).toEqual([{ kind: "equal" }]);
   });
 
   it("repeats a check that has decided nothing after a minute", () => {

@@ -27,8 +27,8 @@ const HASH_TIMEOUT_MS = 15 * 60_000;
  */
 const STARTUP_CHECK_TIMEOUT_MS = 10_000;
 const STARTUP_CHECK_RETRY_MS = 2000;
-/** While members differ and no majority agrees, writes are stopped. So the check is repeated this soon. */
-const UNDECIDED_CHECK_RETRY_MS = 60_000;
+/** While writes are stopped because the members differ, the check is repeated this soon. */
+const DISPUTE_CHECK_INTERVAL_MS = 60_000;
 const NOTHING_COMPARED_MESSAGE = "the corruption check compared nothing: fewer than two members gave a hash";
 
 /**
@@ -38,6 +38,7 @@ const NOTHING_COMPARED_MESSAGE = "the corruption check compared nothing: fewer t
  */
 export class HashCheck {
   #nextCheckAt: number;
+  #lastCheckEndedAt = -Infinity;
   #isRunning = false;
   #completedChecks = 0;
   /**
@@ -54,6 +55,8 @@ export class HashCheck {
       readonly clock: Clock;
       readonly logger: Logger;
       readonly view: () => NodeView;
+      /** Whether writes are stopped, because the members differ and no majority agrees. */
+      readonly isDisputed: () => boolean;
       /** Called when a comparison finds different hashes, or equal ones at all members. */
       readonly onVerdict: (verdict: HashVerdict, why: string) => void;
     },
@@ -67,14 +70,15 @@ export class HashCheck {
   }
 
   tick(): void {
-    const { clock, view } = this.dependencies;
+    const { clock, view, isDisputed } = this.dependencies;
     const { raft, position } = view();
     const hashRange = this.#rangeAtLastTick;
     this.#rangeAtLastTick = position;
     if (raft.role !== "leader" || !raft.established || hashRange === undefined) return;
     const canCompare =
       hashRange.compactRevision === position.compactRevision && raft.configuration.incoming.length > 1;
-    if (this.#isRunning || !canCompare || clock.now() < this.#nextCheckAt) return;
+    const repeatAt = isDisputed() ? this.#lastCheckEndedAt + DISPUTE_CHECK_INTERVAL_MS : Infinity;
+    if (this.#isRunning || !canCompare || clock.now() < Math.min(this.#nextCheckAt, repeatAt)) return;
     this.#nextCheckAt = clock.now() + (this.options.everyMs ?? Infinity);
     this.#startCheck(hashRange);
   }
@@ -118,13 +122,12 @@ export class HashCheck {
       HASH_TIMEOUT_MS,
       ({ verdict, unchecked, isCompared }) => {
         this.#isRunning = false;
+        this.#lastCheckEndedAt = clock.now();
         this.#completedChecks += 1;
         const logFields = { revision: range.revision, unchecked: unchecked.map(hexId).join(" ") };
         if (!isCompared) return logger.info(NOTHING_COMPARED_MESSAGE, logFields);
         if (verdict.kind === "equal") logger.info("all compared members hold the same key-values", logFields);
         else logger.error("members hold different key-values", { ...logFields, verdict: verdict.kind });
-        if (verdict.kind === "undecided")
-          this.#nextCheckAt = Math.min(this.#nextCheckAt, clock.now() + UNDECIDED_CHECK_RETRY_MS);
         // If this member no longer leads, the new leader repeats the comparison.
         const isConclusive = verdict.kind !== "equal" || unchecked.length === 0;
         if (isConclusive && view().raft.role === "leader") onVerdict(verdict, describeMismatch(range));

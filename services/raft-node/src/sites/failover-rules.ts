@@ -4,7 +4,7 @@
  *
  * A failover bypasses Raft, because no majority agrees to it. No member can distinguish a lost site from a
  * broken link, so the operator must make that judgement. A failover is refused only if the responding members
- * or the witness show that the cluster is still alive.
+ * show that the cluster is still alive, or the witness shows that it may be.
  */
 import { RECOVERY_EFFECTS_TEXT, ageText, mostUpToDateFirst, revisionRangeText } from "@quorate/lifecycle";
 import { compareLogEnds } from "@quorate/lineage";
@@ -12,7 +12,6 @@ import { isQuorum } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { standbysOf, votersAt, votesWithItsSite, type ClusterMember } from "@quorate/state-machine";
 import type { SiteChangeRequest, SitePlan, SiteRefusal } from "@quorate/wire";
-import { FRESH_NOTE_MS } from "../witness/witness-rules";
 import {
   hasStandbys,
   NO_STANDBY,
@@ -45,7 +44,7 @@ export function planFailover(
   survey: SiteSurvey,
   now: number,
 ): FailoverPlan | SiteRefusal {
-  const { membership, reports } = survey;
+  const { membership, reports, voterActivity } = survey;
   if (!hasStandbys(membership)) return NO_STANDBY;
   const sites = request.site === "" ? inferSite(survey) : parseSites(request.site);
   if ("refusal" in sites) return sites;
@@ -58,13 +57,18 @@ export function planFailover(
     return {
       refusal: `the cluster lives (${evidenceOfLiveCluster}), so nothing was changed. \`quorate site switch\` moves the votes without a loss`,
     };
-  const hiddenVoter = survey.liveVoters?.find((voter) => !reports.some(({ id }) => id === voter));
-  if (evidenceOfLiveCluster === undefined && hiddenVoter !== undefined)
+  const hiddenVoters = [...(voterActivity?.mayRun ?? [])].filter(
+    ([voter]) => !reports.some(({ id }) => id === voter),
+  );
+  if (evidenceOfLiveCluster === undefined && hiddenVoters.length > 0) {
+    const names = hiddenVoters.map(([voter]) => memberNameById(membership, voter)).join(", ");
+    const waitSeconds = Math.ceil(Math.max(...hiddenVoters.map(([, waitMs]) => waitMs)) / 1000);
     return {
       refusal:
-        `${memberNameById(membership, hiddenVoter)} doesn't answer, but still writes to the witness, so nothing was changed. Repair the network. ` +
-        `Or stop the members of its site, or cut them off from the witness, and try again after ${FRESH_NOTE_MS / 1000} s`,
+        `the witness doesn't show yet that these voters have stopped: ${names}. Nothing was changed. Try again in ${waitSeconds} s. ` +
+        "If that is refused too, they still run: repair the network, stop them, or cut them off from the witness",
     };
+  }
   const siteMembers = sites.flatMap((name) => votersAt(membership, name));
   const runningSiteMembers = siteMembers.filter(({ id }) =>
     reports.some((report) => report.id === id && report.isSound),
@@ -103,8 +107,9 @@ export function planFailover(
       "Warning: an earlier failover was ordered here. If it serves behind a broken link, this one replaces it, and its writes until now are lost.",
     membership.configuration.incomingObject !== undefined &&
       "Warning: this cluster has a witness, so half of its voters take over by themselves. If this site has not, the other one has probably " +
-        "claimed the witness, and has served alone since. `quorate witness` tells. " +
-        `A site that still runs shows in the witness within ${FRESH_NOTE_MS / 1000} s of its loss, and a failover is refused from then on.`,
+        "claimed the witness, and has served alone since. `quorate witness` tells.",
+    voterActivity?.failure !== undefined &&
+      `Warning: the witness can't be read (${voterActivity.failure}), so it can't show whether the other site still runs.`,
     ...describeDataLoss(sourceReport, survey, now),
     `The revision jumps. ${RECOVERY_EFFECTS_TEXT}`,
     "If the other site still runs, both sites take writes and give out locks until they meet. That is a split brain, which you must then resolve.",

@@ -6,6 +6,7 @@ import { EMPTY_MEMBERSHIP, type Membership } from "@quorate/state-machine";
 import { decodeNodeResponse, decodeSiteResult, Subjects } from "@quorate/wire";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import type { NodeView } from "../messages/raft-messages";
+import type { VoterActivityReport } from "../witness/voter-activity";
 import { SiteRequestHandler } from "./site-request-handler";
 
 const IDS = [1n, 2n, 3n, 4n] as MemberId[];
@@ -24,7 +25,7 @@ const MEMBERSHIP: Membership = {
 };
 
 /** Runs the members with these numbers, without a leader. A higher number has a longer log. */
-function running(numbers: number[], membership = MEMBERSHIP, liveVoters: MemberId[] = []) {
+function running(numbers: number[], membership = MEMBERSHIP, voterActivity?: VoterActivityReport) {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const sources: number[] = [];
@@ -49,7 +50,7 @@ function running(numbers: number[], membership = MEMBERSHIP, liveVoters: MemberI
           wallClock: () => 100_000,
           writtenAt: () => 35_000,
           isWorking: () => true,
-          findLiveVoters: () => Promise.resolve(liveVoters),
+          voterActivity: () => voterActivity,
           failover: {
             randomClusterId: () => BigInt(100 + index),
             record: () => ({ proposedFailovers: proposals, splitBrain: NONE }),
@@ -117,12 +118,23 @@ describe("an order to fail over", () => {
     expect([await failOver(2, "b"), begun]).toEqual([refusal("has no standby"), []]);
   });
 
-  it("is refused while a voter that doesn't respond writes to the witness", async () => {
-    const { begun, failOver } = running([2, 3], MEMBERSHIP, [IDS[1]!, IDS[0]!]);
+  it("is refused while the witness shows that a voter that doesn't respond may run", async () => {
+    const mayRun = new Map([
+      [IDS[1]!, 30_000],
+      [IDS[0]!, 11_500],
+    ]);
+    const { begun, failOver } = running([2, 3], MEMBERSHIP, { mayRun });
     expect([await failOver(2, "b"), begun]).toEqual([
-      refusal("m1 doesn't answer, but still writes to the witness"),
+      refusal("have stopped: m1. Nothing was changed. Try again in 12 s."),
       [],
     ]);
+  });
+
+  it("tells that the witness can't be read", async () => {
+    const { failOver } = running([2, 3], MEMBERSHIP, { mayRun: new Map(), failure: "no route" });
+    expect(await failOver(2, "b", true)).toMatchObject({
+      notes: expect.arrayContaining([expect.stringContaining("the witness can't be read (no route)")]),
+    });
   });
 
   it("tells the age of the source's newest write", async () => {

@@ -22,6 +22,7 @@ import * as z from "zod";
 import { requestOnBootstrapSubject, serveBootstrapSubject } from "../messages/bootstrap-subject";
 import { encodeResults, encodeRefusalResponse } from "../messages/node-responses";
 import { ownMembershipChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
+import type { VoterActivityReport } from "../witness/voter-activity";
 import { planFailover } from "./failover-rules";
 import { hasStandbys, planSwitch, type SiteReport } from "./site-rules";
 import { StandbyLag } from "./standby-lag";
@@ -41,8 +42,7 @@ export interface SiteRequestHandlerDependencies {
   readonly wallClock: () => number;
   /** Returns when the leader wrote the newest revision that this member has, in milliseconds since 1970. */
   readonly writtenAt: () => number | undefined;
-  /** Returns the voters that the witness shows to be running. Never rejects. */
-  readonly findLiveVoters: (withinMs: number) => Promise<readonly MemberId[]>;
+  readonly voterActivity: () => VoterActivityReport | undefined;
   /**
    * The hooks that this member needs to take part in a site failover. Without them, the cluster can't
    * continue from this member's data.
@@ -240,17 +240,14 @@ export class SiteRequestHandler {
   }
 
   async #failOver(request: SiteChangeRequest): Promise<SitePlan | SiteRefusal> {
-    const { failover, wallClock, findLiveVoters } = this.dependencies;
+    const { failover, wallClock, voterActivity } = this.dependencies;
     if (failover?.record().splitBrain.state === "fenced")
       return {
         refusal:
           "this side of a split brain has stopped serving. `quorate doctor` gives the command that keeps a side",
       };
-    const [survey, liveVoters] = await Promise.all([
-      this.#surveyMembers(),
-      findLiveVoters(RESPONSE_TIMEOUT_MS),
-    ]);
-    const plan = planFailover(request, { ...survey, liveVoters }, wallClock());
+    const survey = await this.#surveyMembers();
+    const plan = planFailover(request, { ...survey, voterActivity: voterActivity() }, wallClock());
     if ("refusal" in plan || request.dryRun) return plan;
     const { id: sourceMemberId, offer: clusterId = 0n } = survey.reports.find(
       ({ id }) => id === plan.sourceId,

@@ -16,6 +16,7 @@ import {
   type MembershipChange,
 } from "@quorate/state-machine";
 import type { SitePlan, SiteRefusal } from "@quorate/wire";
+import type { VoterActivityReport } from "../witness/voter-activity";
 
 /** What a running member reports about itself for a switch or a failover. */
 export interface SiteReport {
@@ -47,8 +48,7 @@ export interface SiteSurvey {
   /** The membership as the asking member has applied it. */
   readonly membership: Membership;
   readonly reports: readonly SiteReport[];
-  /** The voters that have just written to the witness. */
-  readonly liveVoters?: readonly MemberId[];
+  readonly voterActivity?: VoterActivityReport | undefined;
 }
 
 /** Splits a comma-separated list of site names, such as "a,b,c", and removes duplicates. */

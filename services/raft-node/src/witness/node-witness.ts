@@ -7,16 +7,18 @@ import type { Membership } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import { leaderLostAfterMs, type Subjects } from "@quorate/wire";
-import { contend, readNotes, WitnessStores, type WitnessStore } from "@quorate/witness";
+import { contend, readNotes, WitnessStores, type ProgressNote, type WitnessStore } from "@quorate/witness";
 import type { RaftMessage } from "../messages/raft-messages";
+import { hasStandbys } from "../sites/site-rules";
 import { memberNameOrId } from "../timeline/membership-events";
 import { FormerObjectCleaner } from "./former-object-cleaner";
 import { ProgressNotes } from "./progress-notes";
+import { VoterActivity, type VoterActivityReport } from "./voter-activity";
 import { WitnessClient } from "./witness-client";
 import { WitnessChanges } from "./witness-changes";
 import { computeWitnessStatus } from "./witness-status";
 import { WitnessMessages, type WitnessResponse, type WitnessQuery } from "./witness-messages";
-import { decideStop, mayDeleteFormerObjects, showsLiveVoter } from "./witness-rules";
+import { decideStop, mayDeleteFormerObjects } from "./witness-rules";
 
 export interface NodeWitnessOptions {
   readonly memberId: MemberId;
@@ -94,8 +96,8 @@ export class NodeWitness {
   #membership: Membership;
   #stopAnnouncedAt: number | undefined;
   #faultReportedAt = -Infinity;
-  /** When this member last had a leader, or else when it started, in milliseconds since 1970. */
-  #leaderSeenAt: number;
+  /** Exists while a site failover is possible, and the witness can show whether it is safe. */
+  #voterActivity: VoterActivity | undefined;
   /**
    * The latest report from another voter that can't use the witness object. The report is valid until the
    * time `until`.
@@ -113,7 +115,6 @@ export class NodeWitness {
     const { clock, witness } = dependencies;
     const stores = new WitnessStores({ clock, open: witness.open });
     this.#stores = stores;
-    this.#leaderSeenAt = dependencies.wallClock();
     this.#membership = dependencies.membership;
     this.#messages = new WitnessMessages(options, {
       ...dependencies,
@@ -239,30 +240,29 @@ export class NodeWitness {
     const { witness } = this.#membership;
     if (witness === undefined) return;
     const status = this.dependencies.status();
-    if (status.leader !== undefined) this.#leaderSeenAt = this.dependencies.wallClock();
+    this.#watchVoters()?.tick();
     this.#progressNotes.tick(witness.formerObjects.at(-1));
     this.#reportFault();
     if (mayDeleteFormerObjects(witness, status)) this.#formerObjectCleaner.delete(witness.formerObjects);
   }
 
-  /**
-   * Returns the voters that write to the witness although this member has lost its leader. A store that fails
-   * or is slow shows none.
-   */
-  async findLiveVoters(withinMs: number): Promise<MemberId[]> {
-    const voters = votersOf(this.#membership.configuration);
-    const readings = this.witnessKeys.map((witnessKey) =>
-      this.#stores
-        .useObject(witnessKey, (store, name, signal) => readNotes(store, name, voters, signal), withinMs)
-        .catch(() => []),
-    );
-    const notes = (await Promise.all(readings)).flat();
-    const now = this.dependencies.wallClock();
-    return notes
-      .filter(
-        (note) => isSameCluster(note, this.options.cluster) && showsLiveVoter(note, this.#leaderSeenAt, now),
-      )
-      .map(({ member }) => member as MemberId);
+  /** What the witness shows of the voters. `undefined` while there is a leader, and without a witness. */
+  get voterActivity(): VoterActivityReport | undefined {
+    return this.#watchVoters()?.report;
+  }
+
+  #watchVoters(): VoterActivity | undefined {
+    const { clock, status } = this.dependencies;
+    if (status().leader !== undefined || this.witnessKeys.length === 0 || !hasStandbys(this.#membership))
+      return (this.#voterActivity = undefined);
+    const voters = (): readonly MemberId[] => votersOf(this.#membership.configuration);
+    const readAllNotes = async (): Promise<ProgressNote[]> => {
+      const readings = this.witnessKeys.map((witnessKey) =>
+        this.#stores.useObject(witnessKey, (store, name, signal) => readNotes(store, name, voters(), signal)),
+      );
+      return (await Promise.all(readings)).flat().filter((note) => isSameCluster(note, this.options.cluster));
+    };
+    return (this.#voterActivity ??= new VoterActivity({ clock, voters, readNotes: readAllNotes }));
   }
 
   /**

@@ -8,7 +8,7 @@
 import { couldBeQuorum, includesMajority, isQuorum, isVoter } from "@quorate/quorum";
 import { isJoint, type EntryId, type MemberId, type RaftStatus } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
-import { NOTE_INTERVAL_MS, splitObjectAddress, type ProgressNote } from "@quorate/witness";
+import { NOTE_INTERVAL_MS, splitObjectAddress } from "@quorate/witness";
 
 export type LeaderStatus = Pick<RaftStatus, "memberId" | "configuration" | "peers" | "witness">;
 
@@ -162,21 +162,4 @@ export function noteIntervalMs(status: LeaderStatus, isNoteUnchanged: boolean): 
 }
 
 /** A running voter renews its progress note within this time, even if it is idle and the store is slow. */
-export const FRESH_NOTE_MS = IDLE_PROGRESS_NOTE_INTERVAL_MS + NOTE_INTERVAL_MS / 2;
-/**
- * How far a voter's clock may be ahead, so that its last note before a crash is not taken for a later one.
- */
-const CLOCK_SKEW_MS = 2000;
-
-/**
- * Whether a progress note shows that its voter runs behind a network partition: the note is fresh, and was
- * written after this member had lost its leader. The times are in milliseconds since 1970.
- */
-export function showsLiveVoter(
-  { isStopped, writtenAt }: Pick<ProgressNote, "isStopped" | "writtenAt">,
-  leaderSeenAt: number,
-  now: number,
-): boolean {
-  // A note that is dated far in the future comes from a wrong clock, and must not block a failover for long.
-  return !isStopped && writtenAt > leaderSeenAt + CLOCK_SKEW_MS && Math.abs(now - writtenAt) < FRESH_NOTE_MS;
-}
+export const NOTE_RENEWAL_MS_MAX = IDLE_PROGRESS_NOTE_INTERVAL_MS + NOTE_INTERVAL_MS / 2;
