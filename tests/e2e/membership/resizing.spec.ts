@@ -3,7 +3,7 @@ import { QuorateClient } from "@quorate/client";
 import { CallError, etcdMethods, type EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";
 import { HttpCaller } from "../../harness/http-caller";
-import { leaderOf, settledMemberStates } from "../../harness/member-states";
+import { leaderOf, settledMemberStates, waitForAppliedIndex } from "../../harness/member-states";
 import type { QuorateCluster } from "../../harness/quorate-cluster";
 import { LoadedCluster } from "../support/loaded-cluster";
 import type { WriteLoad } from "../support/write-load";
@@ -65,6 +65,10 @@ describe("a cluster that grows and shrinks under load", () => {
       await cluster.control("kill", name);
       await cluster.untilWritable(15_000);
     }
+    // If n3 leads, the survivors must learn of the last commit. Without it they refuse serializable reads.
+    const { appliedIndex } = await waitForAppliedIndex(cluster, "n3", 0, 15_000);
+    for (const name of cluster.members.slice(3))
+      await waitForAppliedIndex(cluster, name, appliedIndex, 15_000);
     await cluster.control("kill", "n3");
     await scene.expectNoMajority();
     await cluster.control("start", "n3");

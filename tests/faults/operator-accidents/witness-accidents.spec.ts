@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { SecuredMembers, type SecuredOptions } from "../../harness/secured-members";
 import { TcpLink } from "../../harness/tcp-link";
 import { temporaryDirectory } from "../../harness/temporary-directory";
+import { startTwoSites, succeed, untilLeaderMissed } from "../../harness/two-sites";
 import {
   BOTH_MEMBERS,
   isOpen,
@@ -150,6 +151,43 @@ describe("two members with a witness", () => {
 
     for (const port of ports) await open(port);
     await untilProtected(cluster);
+  });
+
+  it("refuse a failover at a standby behind a partition, until they have stopped", async () => {
+    await using stack = new AsyncDisposableStack();
+    const store = stack.use(await temporaryDirectory("witness"));
+    const links: TcpLink[] = [];
+    const open = async (port: number): Promise<void> =>
+      void links.push(stack.use(await TcpLink.open(port, { host: LINK_HOST, port })));
+    const cluster = stack.use(await plan(store.path, { spare: 1, advertised: { host: LINK_HOST, open } }));
+    const { operator } = cluster;
+    await startTwoSites(cluster, ["m3"]);
+    await untilOneObject(cluster, store.path);
+    const before = await operator.write("m1");
+    await operator.untilStored("m3", before);
+    /** Tries a failover, and returns the seconds that its refusal says to wait. */
+    const secondsToWait = async (): Promise<number> => {
+      const { exitCode, stderr } = await operator.quorate("m3", "site", "failover", "--yes");
+      expect(exitCode).toBe(1);
+      return Number(/Try again in (\d+) s/.exec(stderr)?.[1]);
+    };
+
+    for (const link of links) await link[Symbol.asyncDispose]();
+    const waits = [Infinity];
+    await operator.until(
+      "a new note to lengthen the wait",
+      async () => {
+        waits.unshift(await secondsToWait());
+        return waits[0]! > waits[1]!;
+      },
+      2000,
+    );
+
+    for (const name of BOTH_MEMBERS) await cluster.kill(name);
+    expect(await secondsToWait()).toBeGreaterThan(20);
+    await untilLeaderMissed(operator, "m3");
+    expect(await succeed(operator, "m3", "site", "failover", "--yes")).not.toContain("can't be read");
+    expect((await operator.write("m3")).revision).toBeGreaterThan(before.revision);
   });
 
   it("keep the witness on its share while the leader has not mounted it, and report that", async () => {

@@ -105,36 +105,36 @@ export function observe(reviewInput: ReviewInput): Observations {
   };
 }
 
-function observePredecessor({
-  flags,
-  cluster,
-  lineage,
-  record: { addresses },
-  responses,
-}: ReviewInput): Pick<Observations, "predecessorUrls" | "isRecoveredClone"> {
-  const replacedBrokers = lineage.ancestors.map(({ clusterId }) =>
-    flags.brokerClusterName(cluster, clusterId),
-  );
-  const urls = successfulProbes(responses.serverInfos).flatMap(({ url, brokerCluster }) =>
-    replacedBrokers.includes(brokerCluster) ? url : [],
-  );
+function observePredecessor(
+  reviewInput: ReviewInput,
+): Pick<Observations, "predecessorUrls" | "isRecoveredClone"> {
+  const { addresses } = reviewInput.record;
+  const urls = predecessorBrokerUrls(reviewInput);
   return {
     predecessorUrls: urls.filter((url) => addresses.formerPeers?.includes(url)),
     isRecoveredClone: urls.some((url) => vacatedUrls(addresses).includes(url)),
   };
 }
 
-/** Whether a member of the cluster that this one has replaced is running, and may have kept serving. */
-export function seesPredecessor({ flags, cluster, lineage, responses }: ReviewInput): boolean {
-  const [replacedCluster] = lineage.ancestors;
-  if (replacedCluster === undefined) return false;
-  const { serverInfos, notices = [] } = responses;
+/** The peer URLs at which the broker of a cluster responds that this one has replaced. */
+function predecessorBrokerUrls({ flags, cluster, lineage, responses }: ReviewInput): string[] {
+  const replacedBrokers = lineage.ancestors.map(({ clusterId }) =>
+    flags.brokerClusterName(cluster, clusterId),
+  );
+  return successfulProbes(responses.serverInfos).flatMap(({ url, brokerCluster }) =>
+    replacedBrokers.includes(brokerCluster) ? url : [],
+  );
+}
+
+/** Whether a member of a cluster that this one has replaced is running, and may have kept serving. */
+export function seesPredecessor(reviewInput: ReviewInput): boolean {
+  const { flags, lineage, responses } = reviewInput;
   return flags.hasOwnBroker
-    ? successfulProbes(serverInfos).some(
-        (info) => info.brokerCluster === flags.brokerClusterName(cluster, replacedCluster.clusterId),
-      )
-    : notices.some(
-        (notice) => notice.leader !== undefined && notice.lineage?.clusterId === replacedCluster.clusterId,
+    ? predecessorBrokerUrls(reviewInput).length > 0
+    : (responses.notices ?? []).some(
+        (notice) =>
+          notice.leader !== undefined &&
+          lineage.ancestors.some(({ clusterId }) => clusterId === notice.lineage?.clusterId),
       );
 }
 

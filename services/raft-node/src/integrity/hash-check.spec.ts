@@ -118,6 +118,16 @@ describe("HashCheck", () => {
     expect(bench.verdicts).toEqual([{ kind: "equal" }]);
   });
 
+  it("checks at once when the removal of a member has ended a dispute", () => {
+    const bench = new Bench(600_000);
+    Object.assign(bench.responses.get(B)!, { state: 98 });
+    Object.assign(bench.responses.get(C)!, { state: 99 });
+    bench.run(602_000);
+    bench.isDisputed = false;
+    bench.run(2000);
+    expect(bench.verdicts).toEqual([{ kind: "undecided" }, { kind: "undecided" }]);
+  });
+
   it("repeats a check that has decided nothing after a minute", () => {
     const bench = new Bench(600_000);
     Object.assign(bench.responses.get(B)!, { state: 98 });

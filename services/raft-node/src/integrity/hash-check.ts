@@ -39,6 +39,7 @@ const NOTHING_COMPARED_MESSAGE = "the corruption check compared nothing: fewer t
 export class HashCheck {
   #nextCheckAt: number;
   #lastCheckEndedAt = -Infinity;
+  #wasDisputed = false;
   #isRunning = false;
   #completedChecks = 0;
   /**
@@ -57,7 +58,7 @@ export class HashCheck {
       readonly view: () => NodeView;
       /** Whether writes are stopped, because the members differ and no majority agrees. */
       readonly isDisputed: () => boolean;
-      /** Called when a comparison finds different hashes, or equal ones at all members. */
+      /** Called when a comparison finds different hashes, or equal ones at all voters. */
       readonly onVerdict: (verdict: HashVerdict, why: string) => void;
     },
   ) {
@@ -77,6 +78,9 @@ export class HashCheck {
     if (raft.role !== "leader" || !raft.established || hashRange === undefined) return;
     const canCompare =
       hashRange.compactRevision === position.compactRevision && raft.configuration.incoming.length > 1;
+    // A dispute has ended without a check, because a member was removed. That may have been the wrong one.
+    if (this.#wasDisputed && !isDisputed()) this.#nextCheckAt = clock.now();
+    this.#wasDisputed = isDisputed();
     const repeatAt = isDisputed() ? this.#lastCheckEndedAt + DISPUTE_CHECK_INTERVAL_MS : Infinity;
     if (this.#isRunning || !canCompare || clock.now() < Math.min(this.#nextCheckAt, repeatAt)) return;
     this.#nextCheckAt = clock.now() + (this.options.everyMs ?? Infinity);
@@ -113,7 +117,7 @@ export class HashCheck {
   }
 
   #startCheck(range: HashRange): void {
-    const { logger, view, clock, onVerdict } = this.dependencies;
+    const { logger, view, clock, isDisputed, onVerdict } = this.dependencies;
     const { incoming, learners } = view().raft.configuration;
     this.#isRunning = true;
     this.#compare(
@@ -129,8 +133,9 @@ export class HashCheck {
         if (verdict.kind === "equal") logger.info("all compared members hold the same key-values", logFields);
         else logger.error("members hold different key-values", { ...logFields, verdict: verdict.kind });
         // If this member no longer leads, the new leader repeats the comparison.
-        const isConclusive = verdict.kind !== "equal" || unchecked.length === 0;
+        const isConclusive = verdict.kind !== "equal" || !unchecked.some((id) => incoming.includes(id));
         if (isConclusive && view().raft.role === "leader") onVerdict(verdict, describeMismatch(range));
+        this.#wasDisputed = isDisputed();
       },
     );
   }

@@ -1,6 +1,6 @@
 import { hexId, messageOf, pause, type ActorRef, type Clock } from "@quorate/base";
 import type { WitnessFacts } from "@quorate/inspection";
-import { isSameCluster, type ClusterIdentity } from "@quorate/lineage";
+import type { ClusterIdentity } from "@quorate/lineage";
 import { isVoter, pickWitnessKeys, votersOf } from "@quorate/quorum";
 import type { EntryId, MemberId, RaftStatus } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
@@ -74,6 +74,8 @@ const SIMULTANEOUS_STOP_WAIT_MS = 500;
  * valid for three intervals.
  */
 const FAULT_REPORT_INTERVAL_MS = 2000;
+const MISSING_OBJECT_MESSAGE =
+  "its object is missing: the store isn't mounted here, or the other site has replaced the object";
 
 /**
  * Connects Raft to the witness, an external store that breaks the tie when exactly half of the voters are up.
@@ -258,9 +260,12 @@ export class NodeWitness {
     const voters = (): readonly MemberId[] => votersOf(this.#membership.configuration);
     const readAllNotes = async (): Promise<ProgressNote[]> => {
       const readings = this.witnessKeys.map((witnessKey) =>
-        this.#stores.useObject(witnessKey, (store, name, signal) => readNotes(store, name, voters(), signal)),
+        this.#stores.useObject(witnessKey, async (store, name, signal) => {
+          if ((await store.read(name, signal)).kind === "missing") throw new Error(MISSING_OBJECT_MESSAGE);
+          return await readNotes(store, name, voters(), signal);
+        }),
       );
-      return (await Promise.all(readings)).flat().filter((note) => isSameCluster(note, this.options.cluster));
+      return (await Promise.all(readings)).flat();
     };
     return (this.#voterActivity ??= new VoterActivity({ clock, voters, readNotes: readAllNotes }));
   }

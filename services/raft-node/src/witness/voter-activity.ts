@@ -25,7 +25,7 @@ export interface VoterActivityReport {
 export interface VoterActivityDependencies {
   readonly clock: Clock;
   readonly voters: () => readonly MemberId[];
-  /** Reads the voters' progress notes, for all witness objects that are in use. */
+  /** Reads the voters' progress notes, for all witness objects that are in use. Rejects if one is missing. */
   readonly readNotes: () => Promise<readonly ProgressNote[]>;
 }
 
@@ -40,20 +40,27 @@ interface SeenNotes {
 export class VoterActivity {
   readonly #leaderLostAt: Instant;
   readonly #seenNotes = new Map<MemberId, SeenNotes>();
+  /** When the last successful read began. */
+  #lastReadAt: Instant;
   #nextReadAt = -Infinity;
   #failure: string | undefined;
 
   constructor(private readonly dependencies: VoterActivityDependencies) {
-    this.#leaderLostAt = dependencies.clock.now();
+    this.#leaderLostAt = this.#lastReadAt = dependencies.clock.now();
   }
 
   get report(): VoterActivityReport {
     const { clock, voters } = this.dependencies;
     const mayRun = new Map<MemberId, number>();
+    // A witness that stays unreadable may be lost with the voters' site, and must not block the failover.
+    const givesUpAt = this.#failure === undefined ? Infinity : this.#lastReadAt + NOTE_RENEWAL_MS_MAX;
     for (const voter of voters()) {
       const seen = this.#seenNotes.get(voter);
-      const remainingMs = (seen?.firstSeenAt ?? this.#leaderLostAt) + NOTE_RENEWAL_MS_MAX - clock.now();
-      if (remainingMs > 0 && seen?.isStopped !== true) mayRun.set(voter, remainingMs);
+      const renewalDueAt = (seen?.firstSeenAt ?? this.#leaderLostAt) + NOTE_RENEWAL_MS_MAX;
+      const hasStopped = seen?.isStopped === true || this.#lastReadAt >= renewalDueAt;
+      if (hasStopped || clock.now() >= givesUpAt) continue;
+      const decidedAt = this.#failure === undefined ? Math.max(renewalDueAt, clock.now()) : givesUpAt;
+      mayRun.set(voter, decidedAt + READ_INTERVAL_MS - clock.now());
     }
     return { mayRun, failure: this.#failure };
   }
@@ -64,6 +71,7 @@ export class VoterActivity {
 
   async #read(): Promise<void> {
     const { clock, readNotes } = this.dependencies;
+    const beganAt = clock.now();
     this.#nextReadAt = Infinity;
     try {
       for (const [voter, notes] of Map.groupBy(await readNotes(), ({ member }) => member as MemberId)) {
@@ -72,6 +80,7 @@ export class VoterActivity {
         if (version !== this.#seenNotes.get(voter)?.version)
           this.#seenNotes.set(voter, { version, isStopped, firstSeenAt: clock.now() });
       }
+      this.#lastReadAt = beganAt;
       this.#failure = undefined;
     } catch (error) {
       this.#failure = messageOf(error);
