@@ -36,7 +36,7 @@ describe("a client whose member has lost the quorum", () => {
       { status: "fulfilled" },
       { reason: { code: "UNAVAILABLE", outcome: "unknown" } },
     ]);
-    expect(bench.time.now()).toBeLessThan(3100);
+    expect(bench.time.now()).toBeLessThan(2900);
     expect(bench.cluster.keys).toEqual([]);
     expect(bench.openConnections).toBe(1);
   });

@@ -124,11 +124,10 @@ const REDIAL_BACKOFF = { firstMs: 250, maxMs: 5000 };
 const SEARCH_IDLE_MS = 10_000;
 /**
  * After a move to another broker, the former broker has this long to pass a health check. If it passes, the
- * writes in flight there may still get their responses. Later writes of their keys wait for that. So the
- * check ends `STUCK_WRITES_MS` after the responses have stopped, as far as these bounds allow.
+ * writes in flight there may still get their responses. The time is short, because later writes of their keys
+ * wait for that.
  */
-const FORMER_BROKER_CHECK_TIMEOUT = { minMs: 1000, maxMs: 2000 };
-const STUCK_WRITES_MS = 3000;
+const FORMER_BROKER_CHECK_TIMEOUT_MS = 1000;
 
 export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection> {
   readonly transport: MovingTransport;
@@ -311,9 +310,6 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
 
   #move(search: Search<Connection>, address: string): void {
     const formerConnection = this.#current;
-    const now = this.clock.now();
-    const { minMs, maxMs } = FORMER_BROKER_CHECK_TIMEOUT;
-    const timeoutMs = Math.min(maxMs, Math.max(minMs, (this.#waitingSince ?? now) + STUCK_WRITES_MS - now));
     this.#current = search.candidates.get(address)!.connection!;
     search.candidates.delete(address);
     this.#endSearch();
@@ -322,9 +318,13 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     if (oldConnection.isClosed || this.health === undefined) return oldConnection.giveUp();
     // If the former broker reaches a leader after all, its connection stays open until the writes in flight
     // there have ended or timed out.
-    this.health.check(formerConnection, { timeoutMs, waitsForLeader: false }, (isServing) => {
-      if (!isServing) oldConnection.giveUp();
-    });
+    this.health.check(
+      formerConnection,
+      { timeoutMs: FORMER_BROKER_CHECK_TIMEOUT_MS, waitsForLeader: false },
+      (isServing) => {
+        if (!isServing) oldConnection.giveUp();
+      },
+    );
   }
 
   #checkOnce(search: Search<Connection>, connection: Connection, onHealthy: () => void): void {

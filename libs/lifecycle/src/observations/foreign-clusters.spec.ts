@@ -1,5 +1,6 @@
-import { activeRecordWith, OWN_LINEAGE, runReview } from "../../testing/running-member";
+import { activeRecordWith, createReviewInput, OWN_LINEAGE, runReview } from "../../testing/running-member";
 import { serverInfo } from "../../testing/starting-member";
+import { seesPredecessor } from "./while-running";
 
 describe("a forced member", () => {
   it.each([
@@ -51,6 +52,15 @@ describe("a running member", () => {
     expect(runReview({ lineage, responses: { serverInfos: [other] } }).rival).toMatchObject({
       isUnrelated: true,
     });
+  });
+
+  it("sees a cluster that it has replaced, also through an earlier recovery", () => {
+    const lineage = { clusterId: 9n, ancestors: [{ clusterId: 4n }, { clusterId: 7n }] };
+    const sees = (brokerCluster: string) =>
+      seesPredecessor(
+        createReviewInput({ lineage, responses: { serverInfos: [serverInfo("m2", { brokerCluster })] } }),
+      );
+    expect(["c", "c~7", "c~5"].map(sees)).toEqual([true, true, false]);
   });
 
   it("stays ready after a restore beside one member of a cluster that was recovered before", () => {
