@@ -17,7 +17,7 @@ import { OWN_IP, Profile } from "./installation/profile";
 import { Services } from "./installation/services";
 import type { Machine } from "./installation/unit";
 import type { Scenario } from "./scenario";
-import type { Plan, Topology } from "./table";
+import { SINGLE_FAILURES, type EventName, type Plan, type Topology } from "./table";
 import { runAndJudgeEvent } from "./verdict";
 
 /** The pipe on which `runPlan` reads the cells. */
@@ -30,13 +30,23 @@ void main(process.argv[2]!, JSON.parse(process.argv[3]!) as Plan);
 async function main(directory: string, plan: Plan): Promise<void> {
   const scenario = await setUp(directory, plan);
   for (const [index, event] of plan.events.entries()) {
-    if (event === "upgrade" && index > 0) break;
+    const fitsCluster = machineCount(plan.topology, event) === scenario.installation.machines.length;
+    if (!fitsCluster || (event === "upgrade" && index > 0)) break;
     logToJournal(`== ${event}`);
     const { cell, canContinue } = await runAndJudgeEvent(scenario, event, EVENT_SCRIPTS[event]);
     writeSync(CELLS_FD, `${JSON.stringify(cell)}\n`);
     if (!canContinue) break;
   }
   process.exit(0);
+}
+
+/**
+ * A single failure is timed, and six members would saturate two cores during its election. No such failure
+ * hits a standby, so one standby stands for the site.
+ */
+function machineCount(topology: Topology, event: EventName): number {
+  const isSingleFailure = (SINGLE_FAILURES as readonly EventName[]).includes(event);
+  return topology === "standby" && isSingleFailure ? MACHINES_AT_SITE + 1 : MACHINES[topology];
 }
 
 async function setUp(
@@ -47,7 +57,7 @@ async function setUp(
   const network = await TestNetwork.create();
   await network.addThisProcess(`${OWN_IP}/24`);
   const machines: Machine[] = [];
-  for (let number = 1; number <= MACHINES[topology]; number += 1) {
+  for (let number = 1; number <= machineCount(topology, events[0]!); number += 1) {
     const name = `m${number}`;
     const ip = `10.9.0.${number}`;
     const host = await network.addHost(name, `${ip}/24`);

@@ -35,8 +35,8 @@ export interface RunOptions {
 }
 
 /**
- * Runs all events of a plan. If an event leaves the cluster or the application broken, the remaining events
- * get a new cluster and application.
+ * Runs all events of a plan. If an event leaves the cluster or the application broken, or the next one needs
+ * other machines, the remaining events get a new cluster and application.
  *
  * @returns The findings, and where the logs are.
  */

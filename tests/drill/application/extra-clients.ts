@@ -3,7 +3,7 @@
  *
  * Clients leave a failed process and don't come back. So after a few events, the next fault might hit a
  * process that none of the application's own clients uses, and prove nothing. These clients are new, and are
- * spread over the machines that a fault may hit.
+ * spread over all machines.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { QuorateClient } from "@quorate/client";
@@ -55,10 +55,7 @@ export class ExtraClients implements AsyncDisposable {
 
   /** Returns when all clients work, and hold their locks, sessions and jobs. */
   async start(): Promise<void> {
-    const { machines: allMachines, voters } = this.installation;
-    // No single failure hits a standby, so the clients of one stand for those of the others.
-    const standby = allMachines.filter((machine) => !voters.includes(machine)).slice(0, 1);
-    const machines = [...voters, ...standby];
+    const { machines } = this.installation;
     const libraryClients = LIBRARY_CLIENTS - (LIBRARY_CLIENTS % machines.length);
     await Promise.all(machines.map((machine) => this.#startEtcdClient(machine)));
     for (let index = 0; index < libraryClients; index += 1)
