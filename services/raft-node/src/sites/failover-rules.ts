@@ -6,6 +6,7 @@
  * broken link, so the operator must make that judgement. A failover is refused only if the responding members
  * show that the cluster is still alive, or the witness shows that it may be.
  */
+import { maxOf } from "@quorate/base";
 import { RECOVERY_EFFECTS_TEXT, ageText, mostUpToDateFirst, revisionRangeText } from "@quorate/lifecycle";
 import { compareLogEnds } from "@quorate/lineage";
 import { isQuorum } from "@quorate/quorum";
@@ -62,7 +63,7 @@ export function planFailover(
   );
   if (evidenceOfLiveCluster === undefined && hiddenVoters.length > 0) {
     const names = hiddenVoters.map(([voter]) => memberNameById(membership, voter)).join(", ");
-    const waitSeconds = Math.ceil(Math.max(...hiddenVoters.map(([, waitMs]) => waitMs)) / 1000);
+    const waitSeconds = Math.ceil(maxOf(hiddenVoters.map(([, waitMs]) => waitMs)) / 1000);
     return {
       refusal:
         `the witness doesn't show yet that these voters have stopped: ${names}. Nothing was changed. Try again in ${waitSeconds} s. ` +
