@@ -19,4 +19,4 @@ export * from "./timeline";
 export * from "./usage";
 export * from "./watchers";
 export * from "./witness";
-export { shownRole, type ShownRole } from "./shown-role";
+export { isShownAsVoter, shownRole, type ShownRole } from "./shown-role";

@@ -185,6 +185,10 @@ describe("two members with a witness", () => {
 
     for (const name of BOTH_MEMBERS) await cluster.kill(name);
     expect(await secondsToWait()).toBeGreaterThan(20);
+    expect(await operator.quorate("m3", "witness")).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringContaining("No voter answers"),
+    });
     await untilLeaderMissed(operator, "m3");
     expect(await succeed(operator, "m3", "site", "failover", "--yes")).not.toContain("can't be read");
     expect((await operator.write("m3")).revision).toBeGreaterThan(before.revision);

@@ -9,7 +9,7 @@
 import { maxOf } from "@quorate/base";
 import { RECOVERY_EFFECTS_TEXT, ageText, mostUpToDateFirst, revisionRangeText } from "@quorate/lifecycle";
 import { compareLogEnds } from "@quorate/lineage";
-import { isQuorum } from "@quorate/quorum";
+import { isQuorum, isVoter } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { standbysOf, votersAt, votesWithItsSite, type ClusterMember } from "@quorate/state-machine";
 import type { SiteChangeRequest, SitePlan, SiteRefusal } from "@quorate/wire";
@@ -64,10 +64,13 @@ export function planFailover(
   if (evidenceOfLiveCluster === undefined && hiddenVoters.length > 0) {
     const names = hiddenVoters.map(([voter]) => memberNameById(membership, voter)).join(", ");
     const waitSeconds = Math.ceil(maxOf(hiddenVoters.map(([, waitMs]) => waitMs)) / 1000);
+    const failure = voterActivity?.failure;
+    const advice =
+      failure === undefined
+        ? "If that is refused too, they still run: repair the network, stop them, or cut them off from the witness"
+        : `The witness can't be read (${failure}). Mend that if you can, or the failover then goes on without its check`;
     return {
-      refusal:
-        `the witness doesn't show yet that these voters have stopped: ${names}. Nothing was changed. Try again in ${waitSeconds} s. ` +
-        "If that is refused too, they still run: repair the network, stop them, or cut them off from the witness",
+      refusal: `the witness doesn't show yet that these voters have stopped: ${names}. Nothing was changed. Try again in ${waitSeconds} s. ${advice}`,
     };
   }
   const siteMembers = sites.flatMap((name) => votersAt(membership, name));
@@ -107,6 +110,7 @@ export function planFailover(
     reports.some(({ abandoned = [] }) => abandoned.length > 0) &&
       "Warning: an earlier failover was ordered here. If it serves behind a broken link, this one replaces it, and its writes until now are lost.",
     membership.configuration.incomingObject !== undefined &&
+      reports.some(({ id }) => isVoter(membership.configuration, id)) &&
       "Warning: this cluster has a witness, so half of its voters take over by themselves. If this site has not, the other one has probably " +
         "claimed the witness, and has served alone since. `quorate witness` tells.",
     voterActivity?.failure !== undefined &&

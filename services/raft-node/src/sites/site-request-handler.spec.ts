@@ -130,7 +130,9 @@ describe("an order to fail over", () => {
     ]);
   });
 
-  it("tells that the witness can't be read", async () => {
+  it("tells that the witness can't be read, during the wait and after it", async () => {
+    const waiting = running([2, 3], MEMBERSHIP, { mayRun: new Map([[IDS[0]!, 1000]]), failure: "no route" });
+    expect(await waiting.failOver(2, "b")).toEqual(refusal("The witness can't be read (no route)"));
     const { failOver } = running([2, 3], MEMBERSHIP, { mayRun: new Map(), failure: "no route" });
     expect(await failOver(2, "b", true)).toMatchObject({
       notes: expect.arrayContaining([expect.stringContaining("the witness can't be read (no route)")]),

@@ -1,10 +1,17 @@
 import { pause, printable, systemClock } from "@quorate/base";
 import type { QuorateClient } from "@quorate/client";
-import { summarizeWitness, witnessProblem, witnessText, type Overview } from "@quorate/inspection";
+import {
+  isShownAsVoter,
+  summarizeWitness,
+  witnessProblem,
+  witnessText,
+  type Overview,
+} from "@quorate/inspection";
 import { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, textLines } from "../../output/output-format";
+import { CommandError } from "../../terminal/command-error";
 
 /**
  * The timeout for setting, moving or removing the witness. It is long, because the voters first test the new
@@ -87,6 +94,8 @@ async function changeWitness(
 
 function printWitness({ members }: Overview, { writeOut }: OutputFlags): void {
   const witness = summarizeWitness(members);
+  if (!members.some((member) => isShownAsVoter(member) && member.state !== undefined))
+    throw new CommandError("No voter answers, and only voters know the witness. Run `quorate doctor`.");
   if (writeOut === "json") return void process.stdout.write(`${JSON.stringify(witness ?? {})}\n`);
   const problem = witnessProblem(members);
   const lines =
