@@ -3,13 +3,12 @@ import type { WitnessFacts } from "@quorate/inspection";
 import type { ClusterIdentity } from "@quorate/lineage";
 import { isVoter, pickWitnessKeys, votersOf } from "@quorate/quorum";
 import type { EntryId, MemberId, RaftStatus } from "@quorate/raft";
-import type { Membership } from "@quorate/state-machine";
+import { standbysOf, type Membership } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import { leaderLostAfterMs, type Subjects } from "@quorate/wire";
 import { contend, readNotes, WitnessStores, type ProgressNote, type WitnessStore } from "@quorate/witness";
 import type { RaftMessage } from "../messages/raft-messages";
-import { hasStandbys } from "../sites/site-rules";
 import { memberNameOrId } from "../timeline/membership-events";
 import { FormerObjectCleaner } from "./former-object-cleaner";
 import { ProgressNotes } from "./progress-notes";
@@ -255,7 +254,11 @@ export class NodeWitness {
 
   #watchVoters(): VoterActivity | undefined {
     const { clock, status } = this.dependencies;
-    if (status().leader !== undefined || this.witnessKeys.length === 0 || !hasStandbys(this.#membership))
+    if (
+      status().leader !== undefined ||
+      this.witnessKeys.length === 0 ||
+      standbysOf(this.#membership).length === 0
+    )
       return (this.#voterActivity = undefined);
     const voters = (): readonly MemberId[] => votersOf(this.#membership.configuration);
     const readAllNotes = async (): Promise<ProgressNote[]> => {
